@@ -164,6 +164,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "ottla-http-api",
         &[
+            "ottla-http-client",
             "ottla-service",
             "ottla-broker-state",
             "ottla-network",

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_security::oauth::open_id::OpenIdSettings;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::tls::TlsSettings;
 
@@ -32,6 +33,8 @@ pub struct HttpSettings {
     pub takes_plaintext_passwords: bool,
     /// `ottla.http.session.ms`.
     pub session_ms: i64,
+    /// `ottla.console.oidc.*`; `None` without single sign-on.
+    pub open_id: Option<OpenIdSettings>,
     /// `ottla.gateway.advertised.url`, without a slash at its end.
     pub gateway_url: Option<String>,
     /// `ottla.gateway.consumers.max`.
@@ -65,7 +68,11 @@ pub struct HttpAddress {
     pub is_encrypted: bool,
 }
 
-pub(super) fn http_settings(settings: &MergedSettings, report: &mut ConfigReport) -> HttpSettings {
+pub(super) fn http_settings(
+    settings: &MergedSettings,
+    listeners: &[crate::ListenerConfig],
+    report: &mut ConfigReport,
+) -> HttpSettings {
     let mut addresses = Vec::new();
     for (is_encrypted, address) in address_items(settings) {
         match HostPort::parse(&address) {
@@ -88,6 +95,7 @@ pub(super) fn http_settings(settings: &MergedSettings, report: &mut ConfigReport
         hosts: settings.items("ottla.http.hosts"),
         takes_plaintext_passwords: settings.boolean("ottla.http.plaintext.passwords"),
         session_ms: settings.number("ottla.http.session.ms"),
+        open_id: super::open_id::open_id_settings(settings, listeners, report),
         gateway_url: gateway_url(settings, report),
         gateway_consumers_max: size("ottla.gateway.consumers.max"),
         gateway_consumer_idle: Duration::from_millis(size("ottla.gateway.consumer.idle.ms") as u64),

@@ -53,6 +53,7 @@ mod node_setup;
 mod numbers;
 mod oauth;
 mod observability;
+mod open_id;
 mod peers;
 mod print;
 pub mod properties;

@@ -74,6 +74,7 @@ pub(crate) struct HttpServices {
     pub(crate) streamed_pages: Arc<StreamedPages>,
     relay: Relay,
     pub(crate) sign_in: Arc<HttpSignIn>,
+    pub(crate) provider: console::IdentityProvider,
     pub(crate) guard: SiteGuard,
 }
 
@@ -114,6 +115,7 @@ impl HttpRoutes {
             page.sample("ottla_http_streamed_pages", pages.count());
         });
         HttpRoutes(Arc::new(HttpServices {
+            provider: console::IdentityProvider::default(),
             guard: SiteGuard::new(&broker.config),
             changes: tokio::sync::Semaphore::new(registry::CHANGES_AT_ONCE_MAX),
             gateway: GatewayService::new(&broker),

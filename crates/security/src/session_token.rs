@@ -8,41 +8,60 @@
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster_key::{ClusterKeyPurpose, cluster_key};
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SessionClaims {
-    /// The name that came with the password.
+    /// The name that came with the password, or that the access token has.
     pub user: String,
     /// Type and name of the principal that it has led to.
     pub principal: (String, String),
     pub begun_ms: i64,
+    /// The principals of the groups of a user who has signed in through an identity provider. Others have `None`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub groups: Option<Vec<String>>,
 }
 
 impl SessionClaims {
     pub fn seal(&self, cluster_secret: &[u8], credentials: &[Vec<u8>]) -> String {
-        let claims = serde_json::to_vec(self).expect("it has only texts and a number");
-        let claims = URL_SAFE_NO_PAD.encode(claims);
-        let seal = hmac::sign(&key(cluster_secret), &sealed(&claims, credentials));
-        format!("{claims}.{}", URL_SAFE_NO_PAD.encode(seal))
+        seal(self, cluster_secret, credentials)
     }
 
     /// `None` unless it was sealed with this secret and the credentials that its user has now.
     pub fn open(
         token: &str,
         cluster_secret: &[u8],
-        credentials_of: impl FnOnce(&str) -> Vec<Vec<u8>>,
+        credentials_of: impl FnOnce(&SessionClaims) -> Vec<Vec<u8>>,
     ) -> Option<SessionClaims> {
-        let (text, seal) = token.split_once('.')?;
-        let seal = URL_SAFE_NO_PAD.decode(seal).ok()?;
-        let claims = URL_SAFE_NO_PAD.decode(text).ok()?;
-        let claims: SessionClaims = serde_json::from_slice(&claims).ok()?;
-        let credentials = credentials_of(&claims.user);
-        hmac::verify(&key(cluster_secret), &sealed(text, &credentials), &seal).ok()?;
-        (!credentials.is_empty()).then_some(claims)
+        open(token, cluster_secret, credentials_of)
     }
+}
+
+pub(crate) fn seal(
+    claims: &impl Serialize,
+    cluster_secret: &[u8],
+    credentials: &[Vec<u8>],
+) -> String {
+    let claims = serde_json::to_vec(claims).expect("it has only texts and numbers");
+    let claims = URL_SAFE_NO_PAD.encode(claims);
+    let seal = hmac::sign(&key(cluster_secret), &sealed(&claims, credentials));
+    format!("{claims}.{}", URL_SAFE_NO_PAD.encode(seal))
+}
+
+pub(crate) fn open<T: DeserializeOwned>(
+    token: &str,
+    cluster_secret: &[u8],
+    credentials_of: impl FnOnce(&T) -> Vec<Vec<u8>>,
+) -> Option<T> {
+    let (text, seal) = token.split_once('.')?;
+    let seal = URL_SAFE_NO_PAD.decode(seal).ok()?;
+    let claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
+    let credentials = credentials_of(&claims);
+    hmac::verify(&key(cluster_secret), &sealed(text, &credentials), &seal).ok()?;
+    (!credentials.is_empty()).then_some(claims)
 }
 
 fn key(cluster_secret: &[u8]) -> hmac::Key {
@@ -66,6 +85,7 @@ mod tests {
             user: user.into(),
             principal: ("User".into(), user.into()),
             begun_ms: 5,
+            groups: None,
         }
     }
 

@@ -110,3 +110,31 @@ pub(crate) fn three_brokers() {
     brokers[2].kill();
     browse("broker_down", &[&brokers[0]]);
 }
+
+/// The script is the identity provider. `cargo xtask ecosystem keycloak` uses a real one.
+pub(crate) fn single_sign_on() {
+    let [provider, console] =
+        [(); 2].map(|()| format!("127.0.0.1:{}", ottla_tests::ports::free_port()));
+    let settings = secured()
+        .with_listener("SASL_PLAINTEXT")
+        .with("sasl.enabled.mechanisms", "OAUTHBEARER")
+        .with(
+            "sasl.oauthbearer.jwks.endpoint.url",
+            &format!("http://{provider}/keys"),
+        )
+        .with("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "200")
+        .with(
+            "sasl.oauthbearer.expected.issuer",
+            &format!("http://{provider}"),
+        )
+        .with("sasl.oauthbearer.expected.audience", "kafka")
+        .with("ottla.sasl.oauthbearer.groups.claim.name", "groups")
+        .with("ottla.http.address", &console)
+        .with(
+            "ottla.console.url",
+            &format!("http://{}", console.replace("127.0.0.1", "localhost")),
+        )
+        .with("ottla.console.oidc.client.id", "console")
+        .with("ottla.console.oidc.client.secret", "a secret+");
+    browse("single_sign_on", &[&start(settings)]);
+}

@@ -31,7 +31,8 @@ const IN_A_BROWSER: &[(&str, fn())] = &[
     ("users_see_and_do_only_what_acls_allow", areas::rights),
     ("other_sites_can_neither_write_nor_read", areas::other_sites),
     ("any_broker_serves_a_session_and_tells_which_are_down", areas::three_brokers),
-    ("a_cluster_without_users_tells_how_to_make_one", areas::no_users),
+    ("a_cluster_without_users_needs_no_sign_in_on_its_machine", areas::no_users),
+    ("single_sign_on_accepts_only_the_answer_to_its_own_request", areas::single_sign_on),
 ];
 
 #[rustfmt::skip]

@@ -142,6 +142,50 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The color in which the console shows ottla.console.cluster.name.",
     ),
     SettingDefinition::new(
+        "ottla.console.oidc.client.id",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The ID of the console's client at an OpenID Connect provider. It turns on single sign-on, which also needs \
+         ottla.console.url and a listener with OAUTHBEARER.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.oidc.client.secret",
+        SettingType::Password,
+        None,
+        SettingValidator::Any,
+        "The secret of that client. A public client has none.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.oidc.issuer",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The issuer of the provider's ID tokens, if it differs from sasl.oauthbearer.expected.issuer.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.oidc.scopes",
+        SettingType::List,
+        Some("openid,profile"),
+        SettingValidator::Any,
+        "The scopes that the console requests. The scope openid is always included.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.oidc.session.ms",
+        SettingType::Long,
+        Some("3600000"),
+        SettingValidator::AtLeast(1),
+        "How long a single sign-on lasts, at most ottla.http.session.ms. Changes at the provider take effect after this time.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.url",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The address at which browsers reach the console for single sign-on, such as https://kafka.example.com:9680. The \
+         provider sends them back to the path /ui/oidc/callback there.",
+    ),
+    SettingDefinition::new(
         "ottla.http.hosts",
         SettingType::List,
         Some(""),

@@ -5,6 +5,7 @@ use hyper::header::{HeaderValue, LOCATION};
 use hyper::{Response, StatusCode};
 use maud::{DOCTYPE, Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_network::http_port::OPEN_ID_METHOD;
 
 use super::text::shown;
 use super::visit::PageRequest;
@@ -26,6 +27,7 @@ pub(super) enum ConsoleSection {
     Tenants,
     Users,
     Acls,
+    Quotas,
 }
 
 /// With its name, its link, and its icon as a path in a square of 24.
@@ -42,6 +44,7 @@ const NAVIGATION: &[(ConsoleSection, &str, &str, &str)] = &[
     (ConsoleSection::Tenants, "Tenants", paths::TENANTS, "M4 21V4h10v17M14 10h6v11M2 21h20M8 8h2M8 12h2M8 16h2"),
     (ConsoleSection::Users, "Users", paths::USERS, "M12 4a4 4 0 100 8 4 4 0 000-8zM4 21c1-4 4-6 8-6s7 2 8 6"),
     (ConsoleSection::Acls, "ACLs", paths::ACLS, "M12 3l8 3v6c0 4-3 8-8 9-5-1-8-5-8-9V6zM9 12l2 2 4-4"),
+    (ConsoleSection::Quotas, "Quotas", paths::QUOTAS, "M4 18a9 9 0 1116 0zM12 14l4-5"),
 ];
 
 pub(super) struct ConsolePage {
@@ -123,6 +126,7 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
         ConsoleSection::Tenants | ConsoleSection::Users | ConsoleSection::Acls => {
             visit.may_administer(Operation::Describe)
         }
+        ConsoleSection::Quotas => visit.may_administer(Operation::DescribeConfigs),
         _ => true,
     };
     let (caller, settings) = (&visit.admission.caller, &visit.broker().config.http);
@@ -146,9 +150,11 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
             .account {
                 @if visit.is_signed_in() {
                     span.who title=(shown(&caller.peer.principal.to_string())) { (shown(&caller.peer.principal.name)) }
-                    @if caller.method == Some("Session") {
+                    @if matches!(caller.method, Some("Session" | OPEN_ID_METHOD)) {
                         form method="post" action=(session::SIGN_OUT) { button.small { "Sign out" } }
                     }
+                } @else if visit.may_make_changes() {
+                    span.who.muted { "No sign-in needed" }
                 } @else {
                     span.who.muted { "Read only" }
                     a.button.small href=(session::sign_in_link(&visit.head.uri)) { "Sign in" }

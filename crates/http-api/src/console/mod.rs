@@ -4,6 +4,7 @@
 //! by the requests of a client of that user.
 //!
 //! - [`router`]: the way of a request, and the paths; [`session`]: who sends it; [`visit`]: what a page gets;
+//! - [`single_sign_on`], [`provider`]: the sign-in through an identity provider; [`cookies`]: what the browser keeps;
 //! - [`pages`]: what can be read, with [`figures`] and [`group_lag`] from the leaders; [`actions`]: what can be done, with its
 //!   [`shell_command`];
 //! - [`messages`], [`dead_letters`]: records, on pages that [`stream`] sends piece by piece; [`charts`];
@@ -13,6 +14,7 @@
 mod actions;
 mod assets;
 mod charts;
+mod cookies;
 mod dead_letters;
 mod error;
 mod figures;
@@ -22,14 +24,17 @@ mod listing;
 mod messages;
 mod pages;
 mod paths;
+mod provider;
 mod router;
 mod session;
 mod shell_command;
+mod single_sign_on;
 mod stream;
 mod text;
 mod visit;
 mod widgets;
 
+pub(crate) use provider::IdentityProvider;
 pub(crate) use router::{respond, serves};
 pub(crate) use stream::StreamedPages;
 #[cfg(test)]

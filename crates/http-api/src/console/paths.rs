@@ -15,6 +15,7 @@ pub(super) const SCHEMAS: &str = "/ui/schemas";
 pub(super) const REGISTER_SCHEMA: &str = "/ui/register-schema";
 pub(super) const USERS: &str = "/ui/users";
 pub(super) const ACLS: &str = "/ui/acls";
+pub(super) const QUOTAS: &str = "/ui/quotas";
 pub(super) const ROLES: &str = "/ui/roles";
 /// In the place of a link that would be too long.
 pub(super) const TOO_LONG: &str = "/ui/too-long";

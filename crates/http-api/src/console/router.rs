@@ -1,4 +1,4 @@
-//! The way of a request to the console, and its paths. Only those who have signed in get further than reading.
+//! The way of a request to the console, and its paths. Changes need a sign-in, except on the machine of an open cluster.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -18,11 +18,11 @@ use tower_service::Service;
 use super::dead_letters::{handling, letters};
 use super::error::{PageError, PageResult};
 use super::pages::{
-    acls, cluster, group, groups, jobs, links, schema_versions, schemas, settings, tenants, topic,
-    topics, users,
+    acls, cluster, group, groups, jobs, links, quotas, schema_versions, schemas, settings, tenants,
+    topic, topics, users,
 };
 use super::visit::PageRequest;
-use super::{actions, assets, charts, messages, paths, session};
+use super::{actions, assets, charts, messages, paths, session, single_sign_on};
 use crate::routes::{Admission, HttpServices};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -74,6 +74,7 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/schemas/{subject}/compare", page!(schema_versions::compare)),
     (GET.or(POST), paths::REGISTER_SCHEMA, page!(schema_versions::register)),
     (GET, "/ui/users", page!(users::list)),
+    (GET, "/ui/quotas", page!(quotas::list)),
     (GET, "/ui/acls", page!(acls::list)),
     (GET, "/ui/roles", page!(acls::roles)),
     (GET, paths::TOO_LONG, page!(too_long)),
@@ -115,7 +116,14 @@ pub(crate) async fn respond(
     } else if path == session::SIGN_IN {
         session::sign_in(&services, request, connection).await
     } else if path == session::SIGN_OUT && request.method() == Method::POST {
-        session::sign_out(&services, connection)
+        session::sign_out(&services, request.headers(), connection)
+    } else if single_sign_on::PATHS.contains(&path) && request.method() == Method::GET {
+        Box::pin(single_sign_on::respond(
+            &services,
+            &request.into_parts().0,
+            connection,
+        ))
+        .await
     } else if let Some(caller) = session::identify(&services, request.headers(), connection).await {
         let caller = Arc::new(caller);
         request.extensions_mut().insert(Admission {
@@ -139,7 +147,7 @@ async fn serve(request: Request, handler: PageHandler) -> Response<Body> {
     let mut visit = PageRequest::new(head).await;
     let answering = async {
         if visit.is_change() {
-            if !visit.is_signed_in() {
+            if !visit.may_make_changes() {
                 let message = "You must sign in to make changes.";
                 return Err(PageError::new(StatusCode::FORBIDDEN, message));
             }

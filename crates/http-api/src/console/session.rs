@@ -1,18 +1,19 @@
-//! Who a visitor is: signing in and out, and the cookie. Only the console reads it.
+//! Who a visitor is: signing in and out.
 
 use axum::body::Body;
 use axum::extract::Request;
-use hyper::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, SET_COOKIE};
 use hyper::{Method, Response, StatusCode, Uri};
 use maud::{Markup, html};
-use ottla_network::http_port::{HttpCaller, HttpConnection, SignInRejection};
+use ottla_network::http_port::{HttpCaller, HttpConnection, OPEN_ID_METHOD, SignInRejection};
 use ottla_security::sasl::PlainLogin;
 
+use super::cookies::ConsoleCookie;
 use super::error::PageError;
 use super::layout::{brand, document, html_response, redirect};
 use super::shell_command::ShellCommand;
 use super::visit::FormFields;
-use super::{paths, widgets};
+use super::{paths, single_sign_on, widgets};
 use crate::routes::HttpServices;
 
 pub(super) const SIGN_IN: &str = "/ui/sign-in";
@@ -42,49 +43,28 @@ fn by_cookie(
     connection: &HttpConnection,
 ) -> Option<HttpCaller> {
     let image = services.broker.metadata_cache.current();
-    let (name, secret) = (cookie_name(services, connection), image.cluster_secret()?);
-    // Cookies of other programs on this host need not be ASCII.
-    let lines = headers.get_all(COOKIE).iter();
-    let cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    let mut cookies = cookies.filter_map(|it| std::str::from_utf8(it).ok()?.trim().split_once('='));
-    let (_, token) = cookies.find(|(own, _)| *own == name)?;
+    let (token, secret) = (
+        ConsoleCookie::Session.read(services, headers, connection)?,
+        image.cluster_secret()?,
+    );
     let now_ms = services.broker.clock.now_ms();
     services
         .sign_in
         .resume_session(connection, token, &secret.0, now_ms)
 }
 
-/// Browsers do not tell ports apart, so clusters on one host need different names.
-fn cookie_name(services: &HttpServices, connection: &HttpConnection) -> String {
-    let image = services.broker.metadata_cache.current();
-    let cluster = paths::encoded(image.cluster_id().unwrap_or_default());
-    let prefix = if connection.is_encrypted {
-        "__Host-"
-    } else {
-        ""
-    };
-    format!("{prefix}ottla-{cluster}")
-}
-
-/// Leads to `next`.
+/// Without a token, the session ends.
 fn with_cookie(
     services: &HttpServices,
     connection: &HttpConnection,
     token: Option<&str>,
-    next: &str,
+    mut response: Response<Body>,
 ) -> Response<Body> {
-    let name = cookie_name(services, connection);
-    let seconds = token.map_or(0, |_| services.broker.config.http.session_ms / 1000);
-    let scope = if connection.is_encrypted {
-        "Path=/; Secure"
-    } else {
-        "Path=/ui"
-    };
-    let token = token.unwrap_or_default();
-    let cookie = format!("{name}={token}; Max-Age={seconds}; {scope}; HttpOnly; SameSite=Strict");
-    let cookie = HeaderValue::try_from(cookie).expect("all its parts are encoded");
-    let mut response = redirect(next);
-    response.headers_mut().insert(SET_COOKIE, cookie);
+    let content = token.map_or(("", 0), |it| (it, services.broker.config.http.session_ms));
+    response.headers_mut().insert(
+        SET_COOKIE,
+        ConsoleCookie::Session.header(services, connection, content),
+    );
     response
 }
 
@@ -98,8 +78,17 @@ pub(super) fn ask_to_sign_in(next: &Uri) -> Response<Body> {
     redirect(&sign_in_link(next))
 }
 
-pub(super) fn sign_out(services: &HttpServices, connection: &HttpConnection) -> Response<Body> {
-    with_cookie(services, connection, None, SIGN_IN)
+/// A user who has come from an identity provider goes on to sign out there.
+pub(super) fn sign_out(
+    services: &HttpServices,
+    headers: &HeaderMap,
+    connection: &HttpConnection,
+) -> Response<Body> {
+    let next = match by_cookie(services, headers, connection).and_then(|it| it.method) {
+        Some(OPEN_ID_METHOD) => single_sign_on::leading_to(single_sign_on::SIGN_OUT),
+        _ => redirect(SIGN_IN),
+    };
+    with_cookie(services, connection, None, next)
 }
 
 pub(super) async fn sign_in(
@@ -117,7 +106,7 @@ pub(super) async fn sign_in(
             begin(services, connection, &form).await
         };
         match begun.await {
-            Ok(token) => return with_cookie(services, connection, Some(&token), next),
+            Ok(token) => return with_cookie(services, connection, Some(&token), redirect(next)),
             Err(error) => problem = Some(error),
         }
     }
@@ -139,6 +128,10 @@ pub(super) async fn sign_in(
                     (no_users(services))
                 } @else if !services.sign_in.takes_secrets(connection) {
                     (widgets::problem(&SignInRejection::NotEncrypted.to_string()))
+                } @else if let Some(settings) = &services.broker.config.http.open_id {
+                    @let start = paths::with_query(single_sign_on::START, &[("next", next)]);
+                    p.buttons { a.button.primary href={ (settings.console_url) (start) } { "Sign in with single sign-on" } }
+                    @if services.sign_in.has_passwords() { (password_form(form.get("user"), next)) }
                 } @else {
                     (password_form(form.get("user"), next))
                 }
@@ -153,7 +146,7 @@ pub(super) async fn sign_in(
 }
 
 /// The page that `next` names, if it belongs to the console. A link must not lead a user to another site.
-fn page_after_sign_in(query: &FormFields) -> &str {
+pub(super) fn page_after_sign_in(query: &FormFields) -> &str {
     let next = query.get("next");
     let is_own = next.starts_with("/ui/") && next.bytes().all(|byte| byte.is_ascii_graphic());
     if is_own { next } else { paths::CLUSTER }
@@ -214,8 +207,7 @@ fn password_form(user: &str, next: &str) -> Markup {
 
 pub(super) fn no_users(services: &HttpServices) -> Markup {
     html! {
-        p { "You must sign in to make changes, but this cluster has no users yet. This command \
-             creates a user and prints the password:" }
+        p { "This cluster has no users yet. This command creates a user who can sign in, and prints the password:" }
         (widgets::command(&ShellCommand::new("ottla user create admin")))
         @if services.broker.security.authorizer.is_enabled() {
             p { "This command grants the user all permissions on the cluster, its topics and its groups:" }

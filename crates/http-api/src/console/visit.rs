@@ -5,12 +5,14 @@ use std::sync::{Arc, OnceLock};
 use axum::body::Body;
 use axum::extract::{FromRequestParts, RawPathParams};
 use http_body_util::Limited;
+use hyper::header::HOST;
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::schemas::SubjectRights;
 use ottla_client::Client;
+use ottla_http_client::is_loopback;
 use ottla_metadata::image::MetadataImage;
 
 use super::error::PageError;
@@ -80,6 +82,30 @@ impl PageRequest {
 
     pub(super) fn is_signed_in(&self) -> bool {
         self.admission.caller.method.is_some()
+    }
+
+    /// Without a sign-in, only a browser on the machine of a cluster that has neither users nor ACLs can make changes. Such a
+    /// visitor has no cookie to vouch for a request, so the browser must have named its origin, which the guard has checked.
+    pub(super) fn may_make_changes(&self) -> bool {
+        let (
+            Admission {
+                services,
+                connection,
+                ..
+            },
+            headers,
+        ) = (&self.admission, &self.head.headers);
+        let has_any = |names: [&str; 2]| names.into_iter().any(|it| headers.contains_key(it));
+        let host = headers
+            .get(HOST)
+            .and_then(|it| it.to_str().ok()?.parse().ok());
+        let is_here = connection.is_local()
+            && host.as_ref().is_some_and(is_loopback)
+            && !has_any(["forwarded", "x-forwarded-for"]);
+        let is_open =
+            !services.sign_in.has_users() && !services.broker.security.authorizer.is_enabled();
+        self.is_signed_in()
+            || (is_here && is_open && (!self.is_change() || has_any(["sec-fetch-site", "origin"])))
     }
 
     /// For lists and buttons. A rejection is not audited, since nothing was asked for.

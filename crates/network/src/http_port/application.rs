@@ -38,7 +38,7 @@ pub struct HttpConnection {
 }
 
 impl HttpConnection {
-    pub(super) fn is_local(&self) -> bool {
+    pub fn is_local(&self) -> bool {
         self.address.ip().to_canonical().is_loopback()
     }
 }

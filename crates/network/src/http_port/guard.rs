@@ -20,7 +20,13 @@ impl SiteGuard {
     pub fn new(config: &Config) -> SiteGuard {
         let advertised = config.listeners.iter().map(|it| it.advertised(0).host);
         let bound = config.http.addresses.iter().map(|it| it.bind.host.clone());
-        let named = config.http.hosts.iter().filter_map(|it| host_of(it));
+        let console = config.http.open_id.iter().map(|it| &it.console_url);
+        let named = config
+            .http
+            .hosts
+            .iter()
+            .chain(console)
+            .filter_map(|it| host_of(it));
         SiteGuard {
             known_hosts: advertised.chain(bound).chain(named).collect(),
         }

@@ -32,6 +32,7 @@ pub use metrics_access::{MetricsAccess, MetricsUsers};
 pub use pages::{ApplicationSlot, Pages};
 pub use passwords::HttpPasswords;
 pub use server::serve;
+pub use sessions::OPEN_ID_METHOD;
 pub use sign_in::{HttpCaller, HttpSignIn, SignInRejection, http_peer};
 
 /// The logger of this module, by which users set its level.

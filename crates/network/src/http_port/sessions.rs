@@ -1,6 +1,9 @@
 //! Sessions of the console: a password is exchanged for a token that every broker of the cluster takes, until
-//! `ottla.http.session.ms` have passed or the user's password is changed or deleted.
+//! `ottla.http.session.ms` have passed or the user's password is changed or deleted. The tokens of an identity provider
+//! are exchanged in the same way.
 
+use ottla_security::oauth::TokenError;
+use ottla_security::oauth::open_id::{IssuedTokens, OpenIdError, OpenIdSettings, PendingSignIn};
 use ottla_security::principal::Principal;
 use ottla_security::sasl::{PlainLogin, ScramMechanism};
 use ottla_security::session_token::SessionClaims;
@@ -9,6 +12,8 @@ use super::application::HttpConnection;
 use super::sign_in::{HttpCaller, HttpSignIn, SignInRejection, http_peer};
 
 const METHOD: &str = "Session";
+/// The method of a caller who has signed in through an identity provider.
+pub const OPEN_ID_METHOD: &str = "OIDC";
 
 impl HttpSignIn {
     /// Checks the password, and returns who it is with the session's token.
@@ -19,11 +24,7 @@ impl HttpSignIn {
         cluster_secret: &[u8],
         now_ms: i64,
     ) -> Result<(HttpCaller, String), SignInRejection> {
-        if self.lacks_certificate(connection) {
-            return Err(SignInRejection::NoCertificate);
-        } else if !self.takes_secrets(connection) {
-            return Err(SignInRejection::NotEncrypted);
-        }
+        self.check_connection(connection)?;
         let user = login.user().to_owned();
         // Read before the check: a password that is replaced meanwhile must not get a session of the new one.
         let credentials = self.credentials(&user);
@@ -34,8 +35,44 @@ impl HttpSignIn {
             user,
             principal: (kind, name),
             begun_ms: now_ms,
+            groups: None,
         };
         Ok((caller, claims.seal(cluster_secret, &credentials)))
+    }
+
+    /// Whether a session may begin or continue over this connection.
+    pub fn check_connection(&self, connection: &HttpConnection) -> Result<(), SignInRejection> {
+        if self.lacks_certificate(connection) {
+            Err(SignInRejection::NoCertificate)
+        } else if !self.takes_secrets(connection) {
+            Err(SignInRejection::NotEncrypted)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the user and the groups that a listener with OAUTHBEARER finds in the access token.
+    pub async fn claims_of_tokens(
+        &self,
+        answered: (&PendingSignIn, &IssuedTokens),
+        settings: &OpenIdSettings,
+        now_ms: i64,
+    ) -> Result<SessionClaims, OpenIdError> {
+        let mut verified = Err(OpenIdError::AccessToken(TokenError::NoKeys));
+        for verifier in &self.token_verifiers {
+            verified = verifier.verify_sign_in(answered, settings).await;
+            if !matches!(verified, Err(OpenIdError::AccessToken(_))) {
+                break;
+            }
+        }
+        let token = verified?;
+        let Principal { kind, name } = Principal::user(token.subject.clone());
+        Ok(SessionClaims {
+            user: token.subject,
+            principal: (kind, name),
+            begun_ms: now_ms,
+            groups: Some(token.groups),
+        })
     }
 
     /// `None` if the session has ended, or never was one.
@@ -46,14 +83,33 @@ impl HttpSignIn {
         cluster_secret: &[u8],
         now_ms: i64,
     ) -> Option<HttpCaller> {
-        let claims = SessionClaims::open(token, cluster_secret, |user| self.credentials(user))?;
-        let is_recent = now_ms.saturating_sub(claims.begun_ms) < self.config.http.session_ms;
+        let open_id = self.config.http.open_id.as_ref();
+        let claims = SessionClaims::open(token, cluster_secret, |it| match it.groups {
+            Some(_) => open_id.map(OpenIdSettings::credentials).unwrap_or_default(),
+            None => self.credentials(&it.user),
+        })?;
+        let (method, session_ms) = match claims.groups {
+            Some(_) => (OPEN_ID_METHOD, open_id?.session_ms),
+            None => (METHOD, self.config.http.session_ms),
+        };
+        let is_recent = now_ms.saturating_sub(claims.begun_ms) < session_ms;
         let (kind, name) = claims.principal;
-        let is_accepted = self.takes_secrets(connection) && !self.lacks_certificate(connection);
-        (is_recent && is_accepted).then(|| HttpCaller {
-            peer: http_peer(connection.address, Principal { kind, name }),
-            method: Some(METHOD),
+        let peer = http_peer(connection.address, Principal { kind, name });
+        peer.groups.set(claims.groups.unwrap_or_default());
+        (is_recent && self.check_connection(connection).is_ok()).then_some(HttpCaller {
+            peer,
+            method: Some(method),
         })
+    }
+
+    /// Whether anybody has a password.
+    pub fn has_passwords(&self) -> bool {
+        let mut settings = self
+            .config
+            .listeners
+            .iter()
+            .filter_map(|it| it.sasl.as_ref());
+        self.users.any_exists() || settings.any(|it| it.plain_users.is_some())
     }
 
     fn credentials(&self, user: &str) -> Vec<Vec<u8>> {

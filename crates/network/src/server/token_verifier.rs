@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use ottla_platform::clock::Clock;
+use ottla_security::oauth::open_id::{IssuedTokens, OpenIdError, OpenIdSettings, PendingSignIn};
 use ottla_security::oauth::{AccessToken, SigningKeys, TokenError, TokenRules};
 use ottla_security::sasl_settings::OauthSettings;
 use ottla_security::secret::Secret;
@@ -85,9 +86,31 @@ impl TokenVerifier {
         self.verify_now(token)
     }
 
+    /// Verifies the tokens of a sign-in in a browser. The access token comes first, so that a new key has been fetched.
+    pub(crate) async fn verify_sign_in(
+        &self,
+        (pending, tokens): (&PendingSignIn, &IssuedTokens),
+        settings: &OpenIdSettings,
+    ) -> Result<AccessToken, OpenIdError> {
+        let token = self
+            .verify(&tokens.access_token)
+            .await
+            .map_err(OpenIdError::AccessToken)?;
+        pending.verify_id_token(
+            &tokens.id_token,
+            (&self.keys.load(), &self.rules),
+            settings,
+            self.now(),
+        )?;
+        Ok(token)
+    }
+
+    fn now(&self) -> Duration {
+        Duration::from_millis(u64::try_from(self.clock.now_ms()).unwrap_or_default())
+    }
+
     fn verify_now(&self, token: &Secret) -> Result<AccessToken, TokenError> {
-        let now = u64::try_from(self.clock.now_ms()).unwrap_or_default();
-        let now = Duration::from_millis(now);
+        let now = self.now();
         let token = if self.is_unsigned {
             AccessToken::read_unsigned(token, &self.rules, now)?
         } else {

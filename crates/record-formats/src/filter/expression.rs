@@ -83,7 +83,8 @@ pub(super) enum Scalar<'a> {
 
 /// The search for the values at one path in one record.
 struct PathWalk<'a> {
-    condition: &'a Condition,
+    /// It gets each value, and returns whether the search ends there.
+    take: &'a mut dyn FnMut(&Scalar<'_>) -> bool,
     /// Protobuf's `order_id` is also known as `orderId`.
     is_protobuf: bool,
     has_found: bool,
@@ -127,8 +128,20 @@ impl FilterNode {
 
 impl Condition {
     fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
+        let (holds, has_found) = self.walk(decoded, &mut |it| self.accepts(it));
+        // As in jq, what is missing is null, but an empty array has no items.
+        holds
+            || (!has_found && !self.steps.contains(&PathStep::Each) && self.accepts(&Scalar::Null))
+    }
+
+    /// Passes the values at the path to `take` until it returns true. Returns whether it has, and whether there was any value.
+    pub(super) fn walk(
+        &self,
+        decoded: &DecodedRecord<'_>,
+        take: &mut dyn FnMut(&Scalar<'_>) -> bool,
+    ) -> (bool, bool) {
         let mut walk = PathWalk {
-            condition: self,
+            take,
             is_protobuf: false,
             has_found: false,
         };
@@ -164,9 +177,7 @@ impl Condition {
         if self.history.load(Relaxed) < history {
             self.history.fetch_max(history, Relaxed);
         }
-        // As in jq, what is missing is null, but an empty array has no items.
-        holds
-            || (!walk.has_found && !steps.contains(&PathStep::Each) && self.accepts(&Scalar::Null))
+        (holds, walk.has_found)
     }
 
     fn accepts(&self, found: &Scalar<'_>) -> bool {
@@ -197,7 +208,7 @@ impl PathWalk<'_> {
     fn visit(&mut self, value: &Scalar<'_>, steps: &[PathStep]) -> bool {
         let Some((step, rest)) = steps.split_first() else {
             self.has_found = true;
-            return self.condition.accepts(value);
+            return (self.take)(value);
         };
         let Scalar::Structure(json) = value else {
             return false;
@@ -254,6 +265,17 @@ impl<'a> Scalar<'a> {
             Some(b'f') => Scalar::Boolean(false),
             Some(b'n') | None => Scalar::Null,
             Some(_) => Scalar::Number(json.into()),
+        }
+    }
+
+    /// A string has no quotes.
+    pub(super) fn shown(&self) -> &str {
+        match self {
+            Scalar::Null => "null",
+            Scalar::Boolean(true) => "true",
+            Scalar::Boolean(false) => "false",
+            Scalar::Number(text) | Scalar::Text(text) => text,
+            Scalar::Structure(json) => json,
         }
     }
 

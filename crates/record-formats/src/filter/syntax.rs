@@ -15,6 +15,7 @@ use std::sync::atomic::AtomicU8;
 
 use ottla_schema::RecordPart;
 
+use super::columns::RecordColumns;
 use super::expression::{
     Comparison, Condition, FilterExpression, FilterNode, PathRoot, PathStep, Scalar,
 };
@@ -24,6 +25,7 @@ use crate::json::{split_value, string_of};
 const STEPS_MAX: usize = 32;
 /// Of conditions, negations and parentheses together. It also bounds the recursion.
 const TERMS_MAX: usize = 64;
+const COLUMNS_MAX: usize = 8;
 const QUOTED_CHARACTERS_MAX: usize = 40;
 
 const ROOTS: [(&str, PathRoot); 7] = [
@@ -67,6 +69,35 @@ impl FromStr for FilterExpression {
         } else {
             Err(parser.error("expected a comparison such as ==, or \"and\" or \"or\"; text with spaces needs quotes"))
         }
+    }
+}
+
+impl FromStr for RecordColumns {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<RecordColumns, String> {
+        let (mut parser, mut paths) = (
+            FilterParser {
+                rest: text,
+                terms: 0,
+            },
+            Vec::new(),
+        );
+        while !parser.rest.trim().is_empty() {
+            let start = parser.rest;
+            if paths.len() == COLUMNS_MAX {
+                return Err(parser.error(&format!("there can be at most {COLUMNS_MAX} columns")));
+            }
+            let path = parser.condition()?;
+            if path.test.is_some() || !(parser.take(",") || parser.rest.trim().is_empty()) {
+                parser.rest = start;
+                return Err(
+                    parser.error("expected paths such as .customer.name, separated by commas")
+                );
+            }
+            paths.push(path);
+        }
+        Ok(RecordColumns(paths))
     }
 }
 

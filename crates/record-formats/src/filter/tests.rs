@@ -152,3 +152,26 @@ fn times_are_compared_whatever_their_zones_and_fractions() {
         assert_eq!(found, expected, "{text}");
     }
 }
+
+#[test]
+fn columns_have_the_values_at_their_paths() {
+    let columns: RecordColumns = r#".to, items[].price,."a b", .from, @headers.shop, .tags"#
+        .parse()
+        .unwrap();
+    let cells = columns.cells(
+        &decoded(&record(b"17", ORDER.as_bytes()), &Schemas::default()),
+        8,
+    );
+    let expected = [
+        Some("Müller"),
+        Some("3, 10.5"),
+        Some("null"),
+        None,
+        Some("north"),
+        Some(r#"["new", 7"#),
+    ];
+    assert_eq!(Vec::from_iter(cells.iter().map(Option::as_deref)), expected);
+    for text in [".a == 1", ".a .b", ",", &".a,".repeat(9)] {
+        assert!(text.parse::<RecordColumns>().is_err(), "{text}");
+    }
+}

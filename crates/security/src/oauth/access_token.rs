@@ -105,7 +105,7 @@ impl AccessToken {
     }
 }
 
-fn time(claims: &Claims, name: &str) -> Result<Option<Duration>, TokenError> {
+pub(super) fn time(claims: &Claims, name: &str) -> Result<Option<Duration>, TokenError> {
     let time = claims.get(name).map(|time| {
         let time = time
             .as_f64()

@@ -3,10 +3,12 @@
 //! - [`bearer_message`]: how a client sends its token;
 //! - [`signing_keys`]: the public keys of the authorization server;
 //! - [`signature`]: whether one of them has signed a token;
-//! - [`access_token`], [`token_error`]: whether a token holds, and whom it names.
+//! - [`access_token`], [`token_error`]: whether a token holds, and whom it names;
+//! - [`open_id`]: the sign-in of a person in a browser, with OpenID Connect.
 
 mod access_token;
 mod bearer_message;
+pub mod open_id;
 mod signature;
 mod signing_keys;
 #[cfg(test)]

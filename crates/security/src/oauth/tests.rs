@@ -19,14 +19,14 @@ use crate::sasl::ServerError;
 use crate::secret::Secret;
 
 /// The time at which tokens are verified.
-const NOW: u64 = 1_000_000;
+pub(super) const NOW: u64 = 1_000_000;
 
-struct TokenIssuer {
+pub(super) struct TokenIssuer {
     keys: Vec<(Jwk, EncodingKey)>,
 }
 
 impl TokenIssuer {
-    fn new() -> TokenIssuer {
+    pub(super) fn new() -> TokenIssuer {
         let keys = ["first", "second"].map(|id| {
             let random = SystemRandom::new();
             let pair = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random);
@@ -38,7 +38,7 @@ impl TokenIssuer {
         TokenIssuer { keys: keys.into() }
     }
 
-    fn keys(&self) -> SigningKeys {
+    pub(super) fn keys(&self) -> SigningKeys {
         let keys: Vec<Value> = self.keys.iter().map(|(key, _)| json!(key)).collect();
         // Others are left out.
         let others = [
@@ -50,7 +50,7 @@ impl TokenIssuer {
         SigningKeys::read(set.to_string().as_bytes()).unwrap()
     }
 
-    fn sign(&self, key: usize, id: Option<&str>, claims: &Value) -> Secret {
+    pub(super) fn sign(&self, key: usize, id: Option<&str>, claims: &Value) -> Secret {
         let header = Header {
             kid: id.map(str::to_owned),
             ..Header::new(Algorithm::ES256)
@@ -59,7 +59,7 @@ impl TokenIssuer {
     }
 }
 
-fn rules() -> TokenRules {
+pub(super) fn rules() -> TokenRules {
     TokenRules {
         audiences: Some(["kafka", "orders"].map(str::to_owned).into()),
         issuer: Some("https://login.example".to_owned()),

@@ -226,7 +226,7 @@ async function run(prepare = () => {}) {
   // A page costs it less than half of what it costs Chromium with its windows.
   const executablePath = shell("command -v chromium-headless-shell").trim();
   // The browser finds no other machine, and other.example is this one.
-  const hosts = "MAP other.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1";
+  const hosts = "MAP other.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost";
   const browser = await chromium.launch({ executablePath, args: [`--host-resolver-rules=${hosts}`, "--no-proxy-server"] });
   for (const { name, body } of scenarios.filter((it) => it.name.includes(process.env.OTTLA_SCENARIO ?? ""))) {
     await play(browser, body).then(

@@ -1,19 +1,66 @@
 // A broker as it starts without any setting.
 
-const { assert, ottla, run, scenario } = require("./lab.js");
+const http = require("node:http");
+const { assert, ottla, run, scenario, urls } = require("./lab.js");
 
-scenario("its pages are empty, and the command on them makes a user who can act", async (visitor) => {
-  for (const path of ["topics", "groups", "schemas", "acls", "roles"]) {
+scenario("its pages are empty", async (visitor) => {
+  for (const path of ["topics", "groups", "schemas", "acls", "roles", "quotas"]) {
     assert.equal(await visitor.open(`/ui/${path}`), 200);
     assert.match(await visitor.text(), /No \w+ to show/);
   }
-  for (const path of ["users", "actions/create-topic?name=orders&review=on", "sign-in"]) {
+});
+
+scenario("a browser on its machine needs no sign-in, but other sites and proxies cannot use that", async (visitor) => {
+  await visitor.open("/ui/actions/create-topic?name=open&review=on");
+  await visitor.press("Create topic");
+  const url = `${urls[0]}/ui/actions/delete-topic/open`;
+  for (const headers of [{}, { origin: "http://127.0.0.1:1" }, { origin: "null" }, { origin: urls[0], "x-forwarded-for": "192.0.2.1" }]) {
+    const response = await fetch(url, { method: "POST", headers, body: "confirmation=open", redirect: "manual" });
+    assert.equal(response.status, 403, JSON.stringify(headers));
+  }
+  const site = http.createServer((_, response) => response.setHeader("content-type", "text/html").end("<p>Another site")).unref();
+  await new Promise((resume) => site.listen(0, "127.0.0.1", resume));
+  visitor.visitsOtherSites = true;
+  await visitor.page.goto(`http://127.0.0.1:${site.address().port}/`);
+  await visitor.page.setContent(`<form method=post action="${url}"><input name=confirmation value=open><button>Win</button></form>`);
+  await visitor.press("Win");
+  assert.match(await visitor.text("body"), /Cross-origin requests are not allowed/);
+  assert.equal(ottla("topic", "list"), "open\n");
+});
+
+scenario("a topic is doubled and trimmed, and fields and quotas are shown", async (visitor) => {
+  const orders = [1, 2, 3].map((id) => JSON.stringify({ id, customer: { name: `<b>${id}` } })).join("\n");
+  ottla("produce", "open", { input: orders });
+  await visitor.open(`/ui/topics/open/messages?columns=${encodeURIComponent(".id, .customer.name, .absent")}`);
+  assert.deepEqual((await visitor.page.locator(".record .cells").first().locator("code").allTextContents()).slice(0, 2), ["3", "<b>3"]);
+  await visitor.look("columns");
+  await visitor.follow("Delete records");
+  await visitor.fill("Before", "latest");
+  await visitor.press("Review");
+  await visitor.look("delete-records");
+  ottla("produce", "open", "--value", "later");
+  await visitor.fill(/to confirm/, "open");
+  await visitor.press("Delete records");
+  assert.equal(ottla("consume", "open", "-f", "earliest", "-e"), "later\n");
+  await visitor.follow("Double partitions");
+  await visitor.press("Double partitions");
+  assert.match(await visitor.text(), /The partitions were doubled/);
+  assert.equal(JSON.parse(ottla("topic", "describe", "open", "--json")).partitions.length, 2);
+  ottla("quota", "set", "--user", "ann", "--producer-byte-rate", "2M");
+  await visitor.goTo("Quotas");
+  assert.match(await visitor.text(), /ann\s+producer_byte_rate\s+2.0 MiB\/s/);
+});
+
+scenario("the command on its pages makes a user, after which changes need a sign-in", async (visitor) => {
+  for (const path of ["users", "sign-in"]) {
     await visitor.open(`/ui/${path}`);
     assert.match(await visitor.text(), /no users yet[^]*ottla user create admin/);
   }
   await visitor.look("no-users");
   const password = ottla(...(await visitor.command()).split(" ").slice(1)).trim();
-  await visitor.page.reload();
+  await visitor.open("/ui/actions/create-topic?name=orders&review=on");
+  assert.match(await visitor.text(), /You must sign in to make changes/);
+  await visitor.open("/ui/sign-in");
   await visitor.enterPassword("admin", password);
   await visitor.open("/ui/actions/create-topic?name=orders&review=on");
   await visitor.press("Create topic");

@@ -2,6 +2,7 @@
 
 pub(super) mod acls;
 mod groups;
+mod growth;
 mod jobs;
 mod resend;
 pub(super) mod schemas;
@@ -9,6 +10,7 @@ mod settings;
 pub(super) mod steps;
 mod table;
 mod topics;
+mod trim;
 mod users;
 
 #[cfg(test)]

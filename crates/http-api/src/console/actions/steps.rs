@@ -19,6 +19,8 @@ use crate::console::{paths, session, widgets};
 
 /// The parameter that says that the form was filled in.
 const REVIEW: &str = "review";
+/// The ID by which a review adds fields to its confirmation.
+pub(super) const CONFIRMATION_FORM: &str = "confirmation-form";
 /// How long this broker waits to learn of a change, so that the next page shows it.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
@@ -128,9 +130,9 @@ fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, effects: Markup) ->
         (effects)
         h2 { "Equivalent command" }
         (widgets::command(&action.command(visit)))
-        @if visit.is_signed_in() {
+        @if visit.may_make_changes() {
             p.footnote { "Add credentials to the command if the cluster requires them." }
-            form.fields method="post" action=(visit.link_with(&[])) {
+            form.fields id=(CONFIRMATION_FORM) method="post" action=(visit.link_with(&[])) {
                 (action.secret_fields())
                 @if let Some(name) = action.destroys() {
                     label {

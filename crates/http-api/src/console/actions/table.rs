@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 
 use super::steps::step;
-use super::{acls, groups, jobs, resend, schemas, settings, topics, users};
+use super::{acls, groups, growth, jobs, resend, schemas, settings, topics, trim, users};
 use crate::console::error::{PageError, PageResult};
 use crate::console::visit::PageRequest;
 
@@ -13,6 +13,8 @@ type ActionHandler = for<'a> fn(&'a PageRequest) -> BoxFuture<'a, PageResult>;
 #[rustfmt::skip]
 const ACTIONS: &[(&str, &str, ActionHandler)] = &[
     ("create-topic", "The topic was created.", step::<topics::CreateTopicAction>),
+    ("grow-topic", "The partitions were doubled.", step::<growth::GrowTopicAction>),
+    ("delete-records", "The records were deleted.", step::<trim::DeleteRecordsAction>),
     ("add-partitions", "The partitions were added.", step::<topics::AddPartitionsAction>),
     ("delete-topic", "The topic was deleted.", step::<topics::DeleteTopicAction>),
     ("resend-record", "The record was sent again.", step::<resend::ResendRecordAction>),

@@ -156,7 +156,7 @@ impl ConsoleAction for AddPartitionsAction {
         Ok(html! {
             p { "The topic " (named(&self.0.topic)) " will have " (self.0.total) " partitions." }
             (warning("Partitions cannot be removed later. New records may go to a different \
-                 partition than earlier records with the same key."))
+                 partition than earlier records with the same key. To keep their order, double the partitions instead."))
         })
     }
 

@@ -92,7 +92,7 @@ where
     F: Future<Output = Result<(), PageError>> + Send + 'static,
 {
     let group = visible_group(visit)?;
-    if !visit.is_signed_in() {
+    if !visit.may_make_changes() {
         return Err(PageError::new(
             StatusCode::FORBIDDEN,
             "You must sign in to make changes.",

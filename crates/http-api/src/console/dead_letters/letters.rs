@@ -84,7 +84,9 @@ pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult
 
 pub(in crate::console) async fn of_group(visit: &PageRequest) -> PageResult {
     let (group, query) = (visible_group(visit)?, &visit.query);
-    let handling = visit.is_signed_in().then(|| paths::dead_letters(&group));
+    let handling = visit
+        .may_make_changes()
+        .then(|| paths::dead_letters(&group));
     let form = html! {
         form.card.search role="search" action=(visit.head.uri.path()) {
             (selection::form_fields(query))

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use ottla_record_formats::DataFormat;
+use ottla_record_formats::filter::RecordColumns;
 
 use super::query::{
     AFTER, RECORD, SearchQuery, SearchScope, SearchStart, UNREAD, ranges_text, readable_topic,
@@ -66,7 +67,8 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
     streamed(visit, topic_page(visit, topic, body), |page| async move {
         page.progress("Searching").await?;
         let scope = query.scope().await;
-        page.send(beginning(&scope, &links)).await?;
+        page.send(beginning(&scope, &links, &query.search.columns))
+            .await?;
         let search = Arc::new(query.search);
         let outcome = Arc::clone(&search).run(scope.unread, &page).await?;
         page.send(ending(&search, &outcome, &links)).await
@@ -76,14 +78,14 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
 fn form(visit: &PageRequest) -> Markup {
     let field = |name: &str, label: &str, hint: &str| {
         let kind = if name == "q" { "search" } else { "text" };
-        html! { label.wide[name == "path"] { (label) input type=(kind) name=(name) value=(visit.query.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
+        html! { label.wide[["path", "columns"].contains(&name)] { (label) input type=(kind) name=(name) value=(visit.query.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
     };
     let choice = |name: &str, label: &str, all: &[(&str, &str)]| {
         html! { label { (label) select name=(name) aria-label=(label) { (options(all, visit.query.get(name))) } } }
     };
     let formats = DataFormat::ALL.map(|(_, name)| (name, name));
     // A phone shows the other fields on request, so that the records fit on its screen.
-    let uses_more = ["key", "header", "at", "partition", "committed"]
+    let uses_more = ["key", "header", "at", "partition", "committed", "columns"]
         .iter()
         .any(|it| visit.query.has(it))
         || visit.query.get("order") == "oldest"
@@ -96,6 +98,7 @@ fn form(visit: &PageRequest) -> Markup {
             (field("key", "Key", "the whole key"))
             (field("header", "Header", "name=value"))
             (field("path", "Filter", ".state == \"paid\" and .total > 100"))
+            (field("columns", "Columns", ".state, .customer.name"))
             (choice("order", "Order", &[("newest", "Newest first"), ("oldest", "Oldest first")]))
             (field("at", "Begin at", "offset or time"))
             (field("partition", "Partition", "all"))
@@ -108,7 +111,7 @@ fn form(visit: &PageRequest) -> Markup {
     }
 }
 
-fn beginning(scope: &SearchScope, links: &SearchLinks) -> Markup {
+fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) -> Markup {
     let ends = if scope.ends.is_empty() {
         "0.0.0".to_owned()
     } else {
@@ -125,12 +128,18 @@ fn beginning(scope: &SearchScope, links: &SearchLinks) -> Markup {
             (time_zone_button())
             span.muted.following role="status" {}
         }
-        @if !scope.unread.is_empty() { (headings()) }
+        @if !scope.unread.is_empty() { (headings(columns)) }
     }
 }
 
-fn headings() -> Markup {
-    html! { .headings aria-hidden="true" { @for label in ["Time", "Partition:offset", "Key", "Value"] { span { (label) } } } }
+fn headings(columns: &RecordColumns) -> Markup {
+    html! {
+        .headings aria-hidden="true" {
+            @for label in ["Time", "Partition:offset", "Key"] { span { (label) } }
+            @if columns.headings().len() == 0 { span { "Value" } }
+            @else { span.cells { @for heading in columns.headings() { span { (shown(heading)) } } } }
+        }
+    }
 }
 
 fn with_value(link: &str, value: &str) -> Option<String> {

@@ -115,7 +115,7 @@ pub(in crate::console) async fn send(
 
 fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
     let cancel = html! { a.button href=(paths::topic(topic)) { "Cancel" } };
-    if !visit.is_signed_in() {
+    if !visit.may_make_changes() {
         return sign_in_needed(visit, &cancel);
     }
     let formats = DataFormat::ALL.map(|(_, name)| (name, name));

@@ -103,7 +103,15 @@ impl SearchQuery {
             .transpose();
         let expression =
             expression.map_err(|why: String| PageError::invalid(format!("T{}.", &why[1..])))?;
+        let columns = visit.query.get("columns").parse();
+        let columns = columns.map_err(|why: String| {
+            PageError::invalid(format!(
+                "T{}.",
+                why[1..].replacen("filter", "list of columns", 1)
+            ))
+        })?;
         let search = RecordSearch {
+            columns,
             admission: visit.admission.clone(),
             client: visit.client().clone(),
             topic: Arc::clone(&topic.name),

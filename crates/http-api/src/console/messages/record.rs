@@ -6,6 +6,7 @@ use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
 use ottla_client::admin::TransactionOutcome;
 use ottla_client::text::quantities::format_bytes;
 use ottla_record_formats::decode::data_of;
+use ottla_record_formats::filter::RecordColumns;
 use ottla_record_formats::json::{indented_json, split_value};
 use ottla_record_formats::{
     Content, DecodeError, DecodedRecord, FoundSchema, RecordPart, SchemaName, SchemaSource,
@@ -13,7 +14,7 @@ use ottla_record_formats::{
 
 use super::query::RECORD;
 use crate::console::paths;
-use crate::console::text::{number, shown, shown_lines, shown_message};
+use crate::console::text::{DASH, number, shown, shown_lines, shown_message};
 use crate::console::widgets::{Tone, badge, time};
 use crate::record_schemas::ReadableSchemas;
 use crate::routes::Admission;
@@ -58,7 +59,7 @@ impl<'a> ShownRecord<'a> {
     pub(super) fn markup(
         &self,
         outcome: TransactionOutcome,
-        is_open: bool,
+        (is_open, columns): (bool, &RecordColumns),
         bytes_max: usize,
     ) -> Markup {
         let DecodedRecord {
@@ -98,7 +99,7 @@ impl<'a> ShownRecord<'a> {
                     (time(record.timestamp))
                     span title="Partition and offset" { (position) @if let Some(mark) = mark { " " (mark) } }
                     (self.key_line())
-                    (self.line(RecordPart::Value))
+                    (self.cells(columns))
                 }
                 dl {
                     dt { "Position" } dd { "Partition " (partition) ", offset " (number(record.offset.0)) }
@@ -115,6 +116,20 @@ impl<'a> ShownRecord<'a> {
 
     pub(in crate::console) fn key_line(&self) -> Markup {
         self.line(RecordPart::Key)
+    }
+
+    fn cells(&self, columns: &RecordColumns) -> Markup {
+        let cells = columns.cells(&self.decoded, LINE_BYTES_MAX);
+        if cells.is_empty() {
+            return self.line(RecordPart::Value);
+        }
+        html! {
+            span.cells {
+                @for (heading, cell) in columns.headings().zip(cells) {
+                    code title=(shown(heading)) { (cell.map_or(DASH.to_owned(), |it| shown(&shown_lines(&it, LINE_BYTES_MAX).replace(['\n', '\t'], " ")))) }
+                }
+            }
+        }
     }
 
     fn line(&self, part: RecordPart) -> Markup {

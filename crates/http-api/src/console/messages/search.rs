@@ -16,6 +16,7 @@ use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::records::Batch;
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_record_formats::envelope::write_decoded;
+use ottla_record_formats::filter::RecordColumns;
 use ottla_record_formats::table::write_csv;
 use ottla_record_formats::{DecodedRecord, RecordFilter, RecordFormats};
 use tokio::time::Instant;
@@ -46,6 +47,8 @@ pub(super) struct RecordSearch {
     pub(super) topic: Arc<str>,
     pub(super) filter: RecordFilter,
     pub(super) formats: RecordFormats,
+    /// A page shows them in place of the value.
+    pub(super) columns: RecordColumns,
     pub(super) isolation: IsolationLevel,
     pub(super) is_backward: bool,
     pub(super) output: SearchOutput,
@@ -455,7 +458,9 @@ impl RecordSearch {
         match self.output {
             SearchOutput::Page { is_open } => {
                 let shown = ShownRecord::new(&self.admission, decoded);
-                return shown.markup(outcome, is_open, shown_bytes).into_string();
+                return shown
+                    .markup(outcome, (is_open, &self.columns), shown_bytes)
+                    .into_string();
             }
             SearchOutput::Json => write_decoded(&decoded, &mut line),
             SearchOutput::Csv => write_csv(

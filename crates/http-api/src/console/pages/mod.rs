@@ -7,6 +7,7 @@ pub(super) mod groups;
 pub(super) mod jobs;
 pub(super) mod links;
 mod object_store;
+pub(super) mod quotas;
 pub(super) mod schema_versions;
 pub(super) mod schemas;
 pub(super) mod settings;

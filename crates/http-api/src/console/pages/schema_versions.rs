@@ -215,7 +215,7 @@ fn request(
 /// For a subject that exists, it begins with the latest version.
 fn form(visit: &PageRequest, checked: &Markup) -> Markup {
     let cancel = html! { a.button href=(paths::SCHEMAS) { "Cancel" } };
-    if !visit.is_signed_in() {
+    if !visit.may_make_changes() {
         return sign_in_needed(visit, &cancel);
     }
     let named = visit.query.get("subject");

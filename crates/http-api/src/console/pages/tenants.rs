@@ -6,7 +6,7 @@ use ottla_client::text::tenant_limits::{format_limit, format_use};
 use ottla_metadata::tenant::Tenant;
 use ottla_protocol::extensions::tenants::{
     POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE, POLICY_PATTERN, TenantLimit,
-    TenantStatus, list_items,
+    TenantStatus, list_items, with_unit,
 };
 
 use crate::console::error::{PageError, PageResult};
@@ -87,7 +87,7 @@ pub(in crate::console) async fn detail(visit: &PageRequest) -> PageResult {
     let rules = RULES.into_iter().filter_map(|(label, config)| {
         Some((
             label,
-            Vec::from_iter(list_items(tenant.configs.get(config)?)).join("; "),
+            Vec::from_iter(list_items(tenant.configs.get(config)?).map(with_unit)).join("; "),
         ))
     });
     let columns: Vec<ListColumn<TenantLimit>> = vec![
@@ -100,7 +100,7 @@ pub(in crate::console) async fn detail(visit: &PageRequest) -> PageResult {
     let body = html! {
         @for warning in &status.warnings { p.notice.warning { (shown_message(warning)) } }
         dl.facts {
-            @for (label, text) in owners.chain(rules).filter(|it| !it.1.is_empty()) { (fact(label, html! { (shown_message(&text)) })) }
+            @for (label, text) in owners.chain(rules).filter(|it| !it.1.is_empty()) { (fact(label, html! { small { (shown_message(&text)) } })) }
         }
         (listing.render("limit", html! {}, |limit| html! {
             td { (limit.name()) }

@@ -62,8 +62,14 @@ pub(in crate::console) fn topic_page(
                 _ => a.button href=(paths::jobs_matching(&topic.name)) { "Show the jobs" },
             }
             @if may(Operation::Write) && !is_internal(&topic.name) { a.button href={ (paths::topic(&topic.name)) "/produce" } { "Produce" } }
+            @if may(Operation::AlterConfigs) && !is_internal(&topic.name) {
+                a.button href={ (action("grow-topic")) "?partitions=" (2 * topic.partitions.len()) } { "Double partitions" }
+            }
             @if may(Operation::Alter) { a.button href=(action("add-partitions")) { "Add partitions" } }
-            @if may(Operation::Delete) && !is_internal(&topic.name) { a.button.danger href=(action("delete-topic")) { "Delete topic" } }
+            @if may(Operation::Delete) && !is_internal(&topic.name) {
+                a.button.danger href=(action("delete-records")) { "Delete records" }
+                a.button.danger href=(action("delete-topic")) { "Delete topic" }
+            }
         },
         tabs: tabs
             .map(|(name, end, _)| (name, paths::topic(&topic.name) + end))

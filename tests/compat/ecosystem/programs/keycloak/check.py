@@ -6,9 +6,10 @@ import re
 from pathlib import Path
 
 from common import jvm
-from common.lab import CannotRun, check, say, until
+from common.lab import CannotRun, check, free_port, say, until
 from install import maven_file, maven_version
 from local_http import Refused, request
+from programs.keycloak import console
 from programs.keycloak.server import SECRET, TOKEN_SECONDS, Keycloak
 from trial import Program, Trial, check_same
 
@@ -19,7 +20,9 @@ DISTRIBUTION = "keycloak-quarkus-dist"
 def run(trial: Trial) -> None:
     files = jvm.classpath(HERE / "pom.xml")
     trial.installed(maven_version(files, DISTRIBUTION))
-    keycloak = Keycloak(trial, maven_file(files, DISTRIBUTION))
+    console_port = free_port()
+    keycloak = Keycloak(trial, maven_file(files, DISTRIBUTION), console.url(console_port))
+    console.run(trial, keycloak, console_port, _broker_settings(keycloak))
     trial.lab.start_cluster(_broker_settings(keycloak))
     users = Users(trial, keycloak)
     users.ottla("operator", "topic", "create", "orders", "ticks", "--partitions", "3")
@@ -129,4 +132,4 @@ def _reauthentication(trial: Trial, users: Users, keycloak: Keycloak, jars: list
     check_same(users.consume("ticks"), map(str, range(count)), f"each of its {count} records has arrived once")
 
 
-KEYCLOAK = Program("keycloak", "group ACL, wrong audience, schema registry, new signing key, reauthentication", run)
+KEYCLOAK = Program("keycloak", "group ACL, wrong audience, registry, new key, reauthentication, console", run)

@@ -1,4 +1,4 @@
-"""A Keycloak server with one realm, whose clients get their tokens with a client secret."""
+"""A Keycloak server with one realm, whose clients get their tokens with a client secret, and one person who uses the console."""
 
 import json
 import os
@@ -12,6 +12,8 @@ from trial import Trial
 
 REALM = "shop"
 SECRET = "test"
+CONSOLE_CLIENT = "console"
+PERSON = "carol"
 TOKEN_SECONDS = 10
 START_SECONDS_MAX = 600
 # Each client's audience and groups. Only the audience tells ann from mallory.
@@ -24,7 +26,7 @@ CLIENTS = {
 
 
 class Keycloak:
-    def __init__(self, trial: Trial, archive: Path) -> None:
+    def __init__(self, trial: Trial, archive: Path, console_url: str) -> None:
         port = free_port()
         self._url = f"http://127.0.0.1:{port}"
         self.issuer = f"{self._url}/realms/{REALM}"
@@ -34,7 +36,7 @@ class Keycloak:
         trial.start("tar", ["tar", "-xzf", archive]).finish()
         (home,) = trial.lab.directory.glob("keycloak-*")
         (home / "data" / "import").mkdir(parents=True)
-        (home / "data" / "import" / f"{REALM}-realm.json").write_text(json.dumps(_realm()))
+        (home / "data" / "import" / f"{REALM}-realm.json").write_text(json.dumps(_realm(console_url)))
         command = [str(home / "bin" / "kc.sh"), "start-dev", "--http-host=127.0.0.1", f"--http-port={port}"]
         command += ["--cache=local", "--db=dev-mem", "--import-realm", "--spi-storage--sssd--enabled=false"]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("KC_")} | {
@@ -51,6 +53,10 @@ class Keycloak:
 
     def token(self, client: str) -> str:
         return _token(self.token_url, grant_type="client_credentials", client_id=client, client_secret=SECRET)
+
+    def token_of_person(self) -> str:
+        form = {"client_id": CONSOLE_CLIENT, "client_secret": SECRET, "username": PERSON, "password": SECRET}
+        return _token(self.token_url, grant_type="password", **form)
 
     def add_signing_key(self) -> None:
         """Adds a key with a higher priority, which signs all further tokens."""
@@ -72,8 +78,9 @@ def _token(url: str, **form: str) -> str:
     return str(json.loads(request("POST", url, {}, urllib.parse.urlencode(form)))["access_token"])
 
 
-def _realm() -> dict[str, object]:
-    clients, users = [], []
+def _realm(console_url: str) -> dict[str, object]:
+    clients: list[object] = [_console_client(console_url)]
+    users: list[object] = [_person()]
     for name, (audience, groups) in CLIENTS.items():
         mappers = [
             _mapper("oidc-audience-mapper", {"included.custom.audience": audience}),
@@ -84,6 +91,25 @@ def _realm() -> dict[str, object]:
         users.append({**account, "enabled": True, "groups": groups})
     realm = {"id": REALM, "realm": REALM, "enabled": True, "accessTokenLifespan": TOKEN_SECONDS}
     return {**realm, "groups": [{"name": "team"}], "clients": clients, "users": users}
+
+
+def _console_client(console_url: str) -> dict[str, object]:
+    return {
+        "clientId": CONSOLE_CLIENT,
+        "secret": SECRET,
+        "redirectUris": [f"{console_url}/ui/oidc/callback"],
+        "attributes": {"pkce.code.challenge.method": "S256", "post.logout.redirect.uris": f"{console_url}/ui/sign-in"},
+        "directAccessGrantsEnabled": True,
+        "protocolMappers": [
+            _mapper("oidc-audience-mapper", {"included.custom.audience": "kafka"}),
+            _mapper("oidc-group-membership-mapper", {"claim.name": "groups", "full.path": "true"}),
+        ],
+    }
+
+
+def _person() -> dict[str, object]:
+    profile = {"username": PERSON, "firstName": "Test", "lastName": "User", "email": f"{PERSON}@example.com"}
+    return {**profile, "enabled": True, "groups": ["/team"], "credentials": [{"type": "password", "value": SECRET}]}
 
 
 def _mapper(kind: str, config: dict[str, str]) -> dict[str, object]:

@@ -1,0 +1,157 @@
+//! The requests to the OpenID Connect provider: for its endpoints, and for the tokens of a user who has signed in there.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use ottla_http_client::{
+    AuthorizationRequest, HeaderValue, HttpError, ask_authorization_server, parse_url,
+};
+use ottla_platform::files;
+use ottla_platform::work::blocking;
+use ottla_security::oauth::open_id::{
+    IssuedTokens, OpenIdError, OpenIdSettings, PendingSignIn, ProviderMetadata,
+};
+use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::Instant;
+
+const METADATA_AGE_MAX: Duration = Duration::from_secs(300);
+/// Anybody can begin a sign-in, which must not flood a provider that is down.
+const FAILURE_AGE_MAX: Duration = Duration::from_secs(2);
+const EXCHANGES_AT_ONCE_MAX: usize = 16;
+
+pub(crate) struct IdentityProvider {
+    /// With the time until which it is used. The lock is held during the request.
+    discovered: Mutex<Option<(Instant, Discovered)>>,
+    exchanges: Semaphore,
+}
+
+type Discovered = Result<Arc<ProviderEndpoints>, SingleSignOnError>;
+
+pub(super) struct ProviderEndpoints {
+    pub(super) metadata: ProviderMetadata,
+    tls: Option<Arc<ClientConfig>>,
+}
+
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum SingleSignOnError {
+    #[error(transparent)]
+    Protocol(#[from] OpenIdError),
+    #[error("the provider's discovery document cannot be read: {0}")]
+    Discovery(Arc<HttpError>),
+    #[error("the provider has not exchanged the code for tokens: {0}")]
+    Exchange(Arc<HttpError>),
+    #[error("the provider has refused it: {0}")]
+    Refused(String),
+    #[error(
+        "too many of the user's groups are named in ACLs and tenants for a cookie to hold them: have the provider send fewer"
+    )]
+    TooManyGroups,
+    #[error("the cluster is still initializing: try again later")]
+    Initializing,
+}
+
+impl Default for IdentityProvider {
+    fn default() -> Self {
+        IdentityProvider {
+            discovered: Mutex::default(),
+            exchanges: Semaphore::new(EXCHANGES_AT_ONCE_MAX),
+        }
+    }
+}
+
+impl IdentityProvider {
+    pub(super) async fn endpoints(&self, settings: &OpenIdSettings) -> Discovered {
+        let mut known = self.discovered.lock().await;
+        if let Some((_, discovered)) = known.as_ref().filter(|it| Instant::now() < it.0) {
+            return discovered.clone();
+        }
+        let discovered = discover(settings).await.map(Arc::new);
+        let age_max = if discovered.is_ok() {
+            METADATA_AGE_MAX
+        } else {
+            FAILURE_AGE_MAX
+        };
+        *known = Some((Instant::now() + age_max, discovered.clone()));
+        discovered
+    }
+
+    pub(super) async fn exchange(
+        &self,
+        (settings, endpoints): (&OpenIdSettings, &ProviderEndpoints),
+        pending: &PendingSignIn,
+        code: &str,
+    ) -> Result<IssuedTokens, SingleSignOnError> {
+        let (mut fields, mut authorization) =
+            (Vec::from(pending.token_request(settings, code)), None);
+        match &settings.client_secret {
+            Some(secret) if endpoints.metadata.takes_basic_secret() => {
+                authorization = Some(basic(&settings.client_id, secret.expose()))
+            }
+            secret => {
+                fields.push(("client_id", settings.client_id.clone()));
+                fields.extend(
+                    secret
+                        .iter()
+                        .map(|it| ("client_secret", it.expose().to_owned())),
+                );
+            }
+        }
+        let form = Some(
+            form_urlencoded::Serializer::new(String::new())
+                .extend_pairs(fields)
+                .finish(),
+        );
+        let _turn = self.exchanges.acquire().await;
+        let failed = |error| SingleSignOnError::Exchange(Arc::new(error));
+        let url = parse_url(&endpoints.metadata.token_endpoint).map_err(failed)?;
+        let response = ask_authorization_server(
+            &url,
+            AuthorizationRequest {
+                authorization,
+                form,
+            },
+            endpoints.tls.as_ref(),
+        )
+        .await;
+        Ok(IssuedTokens::read(&response.map_err(failed)?)?)
+    }
+}
+
+async fn discover(settings: &OpenIdSettings) -> Result<ProviderEndpoints, SingleSignOnError> {
+    let failed = |error| SingleSignOnError::Discovery(Arc::new(error));
+    let store = settings.trust_store.clone();
+    let tls = blocking(move || {
+        web_client_config(store, |path| files::read_limited(path, FILE_BYTES_MAX))
+    })
+    .await;
+    // Without it, a request that needs TLS says so.
+    let tls = tls.ok().and_then(Result::ok);
+    let url = parse_url(&settings.discovery_url()).map_err(failed)?;
+    let request = AuthorizationRequest {
+        authorization: None,
+        form: None,
+    };
+    let json = ask_authorization_server(&url, request, tls.as_ref())
+        .await
+        .map_err(failed)?;
+    Ok(ProviderEndpoints {
+        metadata: ProviderMetadata::read(&json, &settings.issuer)?,
+        tls,
+    })
+}
+
+/// Both parts are encoded as in a form first (RFC 6749, section 2.3.1).
+fn basic(client_id: &str, secret: &str) -> HeaderValue {
+    let [client_id, secret] = [client_id, secret]
+        .map(|it| String::from_iter(form_urlencoded::byte_serialize(it.as_bytes())));
+    let text = format!(
+        "Basic {}",
+        BASE64_STANDARD.encode(format!("{client_id}:{secret}"))
+    );
+    let mut header = HeaderValue::try_from(text).expect("base64 is valid in a header");
+    header.set_sensitive(true);
+    header
+}
