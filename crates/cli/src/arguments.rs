@@ -12,6 +12,7 @@ use crate::commands::{
     function, group, health, job, link, man, partition, perf, plan, produce, profile, push, quota,
     recover, restore, role, schema, serve, store, tenant, token, topic, transaction, user,
 };
+use crate::help::grouped_by_task;
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
 
@@ -32,7 +33,7 @@ pub(crate) struct OttlaArgs {
 
 const EXAMPLES: &str = "\
 Examples:
-  ottla serve                              start a broker on 127.0.0.1:9092, with data in ./ottla-data
+  ottla serve                              start a broker on 127.0.0.1:9092
   ottla dev                                start a local cluster of three brokers
   ottla topic create orders --partitions 3
   echo 'hello' | ottla produce orders
@@ -110,10 +111,20 @@ pub(crate) enum OttlaCommand {
     Profile(profile::ProfileCommand),
     Completions(completions::CompletionsArgs),
     Man(man::ManArgs),
+    /// Print the version of this program
+    Version,
 }
 
 /// Commands that do not connect to a cluster.
-const OFFLINE_COMMANDS: [&str; 6] = ["serve", "dev", "dump", "profile", "completions", "man"];
+const OFFLINE_COMMANDS: [&str; 7] = [
+    "serve",
+    "dev",
+    "dump",
+    "profile",
+    "completions",
+    "man",
+    "version",
+];
 
 impl OttlaArgs {
     /// Parses the command line, or exits with help or a usage error.
@@ -125,7 +136,7 @@ impl OttlaArgs {
 
     /// The parser. It hides `--profile` from commands that do not connect to a cluster.
     pub(crate) fn clap_command() -> clap::Command {
-        let line = OttlaArgs::command();
+        let line = grouped_by_task(OttlaArgs::command());
         let profile = line.get_arguments().find(|it| it.get_id() == "profile");
         let hidden = profile.expect("it is defined above").clone().hide(true);
         OFFLINE_COMMANDS.into_iter().fold(line, |line, name| {

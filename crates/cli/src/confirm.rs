@@ -26,11 +26,11 @@ impl ConfirmArgs {
         let readers = client.admin().topic_readers().await;
         for topic in topics {
             if let Some(groups) = readers.describe(topic) {
-                eprintln!("topic {} is read by {groups}", escaped(topic));
+                message!("topic {} is read by {groups}", escaped(topic));
             }
         }
         if !readers.is_complete {
-            eprintln!(
+            message!(
                 "some groups could not be checked, so they may still be reading what you are about to \
                  delete"
             );

@@ -90,7 +90,7 @@ impl ConnectArgs {
                     if !std::mem::replace(&mut has_warned, true) {
                         let (error, seconds) =
                             (escaped(&error.to_string()), config.call_timeout.as_secs());
-                        eprintln!("ottla: {error}; retrying for up to {seconds} s");
+                        message!("ottla: {error}; retrying for up to {seconds} s");
                     }
                     sleep(RECONNECT_INTERVAL).await;
                 }
@@ -192,7 +192,7 @@ impl ConnectArgs {
             ignored.append(&mut unknown);
         }
         if !ignored.is_empty() {
-            eprintln!(
+            message!(
                 "ottla: unknown settings are ignored: {}",
                 ignored.join(", ")
             );

@@ -6,7 +6,8 @@ use std::process::ExitCode;
 
 use ottla_client::ClientError;
 
-use crate::escape::{escaped, escaped_lines};
+use crate::escape::escaped;
+use crate::message::print_lines;
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -32,7 +33,7 @@ impl CommandError {
     /// Prints the reasons why a command was not begun.
     pub(crate) fn rejected(reasons: &[String]) -> Self {
         for reason in reasons {
-            eprintln!("ottla: {}", escaped(reason));
+            message!("ottla: {}", escaped(reason));
         }
         CommandError::Failed("nothing was changed".to_owned())
     }
@@ -44,11 +45,11 @@ impl CommandError {
             CommandError::PartlyFailed => ExitCode::from(1),
             CommandError::DiskFailed => ExitCode::from(74),
             CommandError::Failed(text) => {
-                eprintln!("ottla: {}", escaped_lines(&text));
+                print_lines(&format!("ottla: {text}\n"));
                 ExitCode::from(1)
             }
             CommandError::Usage(text) => {
-                eprintln!("ottla: {}", escaped_lines(&text));
+                print_lines(&format!("ottla: {text}\n"));
                 ExitCode::from(2)
             }
         }

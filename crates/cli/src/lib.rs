@@ -3,16 +3,24 @@
 //! The modules, in reading order:
 //!
 //! - [`program`] runs the program, from parsing the arguments to returning the exit code.
-//! - [`arguments`] defines the command line.
+//! - [`arguments`] defines the command line, and [`help`] lists its commands by task.
 //! - [`commands`] has a file or directory for each command.
 //! - [`connect`], [`profiles`] and [`properties`] connect a command to a cluster. [`sourced`] and [`broker_lists`]
 //!   detect a command that could mean two clusters.
-//! - [`survey`], [`topic_configs`] and [`scan`] read the cluster data that several commands need.
+//! - [`survey`], [`topic_configs`], [`own_tenants`] and [`scan`] read the cluster data that several commands need.
 //! - [`confirm`] asks before a destructive command, and [`interruption`] handles Ctrl-C.
-//! - [`output`], [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`] and [`failure`] write data to
+//! - [`output`], [`message`](mod@message), [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`] and [`failure`] write data to
 //!   standard output and messages to standard error, and choose the exit code.
 //! - [`principals`], [`times`], [`topic_names`], [`selection`] and [`encoding`] parse and print values.
 //! - [`logging`] and `log_writer` write the log, and [`version`] holds the program's version.
+#![deny(
+    clippy::print_stderr,
+    reason = "`eprintln!` panics if the reader has gone: use `message!`"
+)]
+
+// It comes first, so that the other modules have its macro.
+#[macro_use]
+mod message;
 
 mod arguments;
 mod broker_lists;
@@ -23,11 +31,13 @@ mod countdown;
 mod encoding;
 mod failure;
 mod findings;
+mod help;
 mod interruption;
 mod log_writer;
 mod logging;
 mod outcomes;
 mod output;
+mod own_tenants;
 mod principals;
 mod profiles;
 mod program;

@@ -15,7 +15,7 @@ pub(crate) fn report_each<T>(
         match outcome {
             Ok(value) => print(value)?,
             Err(error) => {
-                eprintln!("ottla: {}", escaped(&error.to_string()));
+                message!("ottla: {}", escaped(&error.to_string()));
                 has_failed = true;
             }
         }

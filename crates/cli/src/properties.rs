@@ -90,7 +90,7 @@ pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a Stri
                     && !ottla_protocol::extensions::growth::is_growth_state(it)
             }),
         ) {
-            eprintln!(
+            message!(
                 "hint: there is no topic config {}; did you mean {known}?",
                 escaped(name)
             );

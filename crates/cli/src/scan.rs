@@ -111,7 +111,7 @@ pub(crate) async fn scan(
         for (partition, range) in &mut left {
             let start = starts[partition].min(range.end);
             if start > range.start {
-                eprintln!(
+                message!(
                     "ottla: {partition}: records before offset {start} were deleted before they could be read"
                 );
                 countdown.add(span(&(range.start..start)));

@@ -31,8 +31,8 @@ impl TimeArg {
 /// `text` is the value of the option.
 pub(crate) fn announce(option: &str, text: &str, ms: i64) {
     let understood = describe_timestamp(ms, clock::system().now_ms());
-    eprintln!("{option} {} means {understood}", escaped(text));
+    message!("{option} {} means {understood}", escaped(text));
     if let Some(doubt) = doubt_timestamp(text) {
-        eprintln!("warning: {doubt}");
+        message!("warning: {doubt}");
     }
 }

@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use ottla_tests::compat::{go_program, python_program};
+use ottla_tests::compat::{go_program, node_script, python_program};
 use ottla_tests::process::ChildProcess;
-use ottla_tests::wait::poll_at;
+use ottla_tests::wait::{poll_at, until};
 use ottla_tests::{BrokerKind, Tool};
 use serde_json::Value;
 
@@ -31,7 +31,11 @@ struct Reading {
 impl Reading {
     /// Fails the test if a record has come before an earlier one of its key. A rebalance may repeat records.
     fn of(name: &str, client: &ChildProcess) -> Reading {
-        let (log, mut reading) = (client.log(), Reading::default());
+        Reading::of_log(name, &client.log())
+    }
+
+    fn of_log(name: &str, log: &str) -> Reading {
+        let mut reading = Reading::default();
         for line in log
             .split_inclusive('\n')
             .filter_map(|it| it.strip_suffix('\n'))
@@ -151,4 +155,83 @@ pub(super) fn run() {
             broker.log_tail()
         );
     }
+}
+
+/// The group `app` has one member at a time, which reads a little and leaves. It is empty when the doubling would otherwise end, and
+/// the KafkaJS producer is idle until then.
+pub(super) fn with_restarts() {
+    let cluster = broker_kills::start(BrokerKind::Ottla);
+    let (site, directory) = (
+        Site(cluster.bootstrap()),
+        tempfile::tempdir().expect("there is room"),
+    );
+    site.run("topic create t -p 2 -r 3 -c ottla.partitions.quiet.ms=4000");
+    let start =
+        |name: &str, tool: Tool| tool.spawn(&directory.path().join(name)).expect("it starts");
+    let node = Tool::from(node_script("tests/compat/node/numbering_producer.js").unwrap());
+    let clients = [
+        start("java", Tool::java("NumberingClient").args([&site.0, "t"])),
+        start(
+            "librdkafka",
+            Tool::from(python_program().unwrap()).args(["number", &site.0, "t"]),
+        ),
+        start("kafkajs", node.args([&site.0, "t"]).arg(directory.path())),
+    ];
+    let send_with_kafkajs = |number: usize| {
+        std::fs::write(directory.path().join(number.to_string()), "").expect("there is room");
+        until("KafkaJS has sent", SETTLED_WITHIN, || {
+            clients[2]
+                .log()
+                .contains(&format!("sent {number}\n"))
+                .then_some(())
+        });
+    };
+    let read_as_app = |limit: &str| {
+        let member = site.tool(&format!("consume t --group app -f earliest {limit}"));
+        member
+            .args(["--format", "read %k %s %p\\n"])
+            .succeed()
+            .stdout
+    };
+    (0..3).for_each(send_with_kafkajs);
+    until("all producers have begun", SETTLED_WITHIN, || {
+        (Reading::of("java", &clients[0]).next.len() == KEYS).then_some(())
+    });
+    let mut log = read_as_app("-n 10");
+    site.run("topic grow t");
+    for _ in 0..3 {
+        site.wait_for("topic describe t", "(the group is \"app\")");
+        log += &read_as_app("-n 10");
+    }
+    until("the new partitions are readable", SETTLED_WITHIN, || {
+        log += &read_as_app("-n 200");
+        (!site.run("topic describe t").stdout.contains("holding")).then_some(())
+    });
+    (3..6).for_each(send_with_kafkajs);
+    let has_caught_up = |it: &Reading| {
+        it.partitions.len() == 4 && it.next.len() == KEYS && it.next.values().all(|it| *it >= 6)
+    };
+    until("all groups have caught up", SETTLED_WITHIN, || {
+        log += &read_as_app("-n 200");
+        let readings = [
+            Reading::of_log("app", &log),
+            Reading::of("java", &clients[0]),
+            Reading::of("librdkafka", &clients[1]),
+        ];
+        readings.iter().all(has_caught_up).then_some(())
+    });
+    let places = log
+        .lines()
+        .filter(|it| it.starts_with("read kafkajs") && Vec::from_iter(it.split(' '))[2] == "3");
+    assert_eq!(
+        BTreeSet::from_iter(places.filter_map(|it| it.rsplit(' ').next())).len(),
+        4,
+        "KafkaJS has not moved its keys at once"
+    );
+    let reading = Reading::of_log("app", &log);
+    eprintln!(
+        "group app has read {} records of {KEYS} keys in order, {} of them again",
+        reading.next.values().sum::<u64>(),
+        reading.repeated
+    );
 }

@@ -80,13 +80,8 @@ pub(crate) fn suite() -> Suite {
     );
     suite.standalone_needing(
         &[Requirement::JavaSuites],
-        "streams_runs_inside_a_tenant",
-        tenant::streams,
-    );
-    suite.standalone_needing(
-        &[Requirement::JavaSuites],
-        "connect_runs_inside_a_tenant",
-        tenant::connect,
+        "two_tenants_work_while_the_operator_prunes_backs_up_and_restores",
+        tenant::run,
     );
     suite.standalone_needing(
         &[
@@ -96,6 +91,15 @@ pub(crate) fn suite() -> Suite {
         ],
         "keys_stay_in_order_while_a_topic_grows",
         growth::run,
+    );
+    suite.standalone_needing(
+        &[
+            Requirement::JavaSuites,
+            Requirement::PythonProgram,
+            Requirement::NodeProgram,
+        ],
+        "keys_stay_in_order_while_consumers_restart_during_a_doubling",
+        growth::with_restarts,
     );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite

@@ -16,6 +16,7 @@ use crate::product::common::run::{
 pub(crate) fn add(suite: &mut Suite) {
     suite
         .standalone("dev_runs_a_cluster_and_keeps_its_data", dev)
+        .standalone("dev_applies_files_with_schemas", dev_with_schemas)
         .standalone("dev_reports_why_it_cannot_start", dev_fails)
         .standalone(
             "initial_topics_are_created_once_and_after_an_error",
@@ -117,6 +118,30 @@ fn dev() {
         SETTLED_WITHIN,
         || ports(port).all(is_free).then_some(()),
     );
+}
+
+fn dev_with_schemas() {
+    let (directory, port) = (tempfile::tempdir().unwrap(), first_port());
+    let file = directory.path().join("cluster.toml");
+    fs::write(
+        &file,
+        "[[topic]]\nname = 't'\n[[schema]]\nsubject = 't-value'\ntext = '\"int\"'\n",
+    )
+    .unwrap();
+    let command = dev_command(directory.path(), port)
+        .args(["--brokers=1", "--apply"])
+        .arg(&file);
+    let _dev = start(command, &directory.path().join("dev.log"));
+    let at = format!("127.0.0.1:{port}");
+    ottla_at(&at, "topic list").succeed().expect_lines(&["t"]);
+    ottla_at(
+        &at,
+        &format!(
+            "produce t --encode --value 7 --registry http://127.0.0.1:{}",
+            port + 200
+        ),
+    )
+    .succeed();
 }
 
 fn dev_fails() {

@@ -14,6 +14,7 @@ mod groups;
 mod health;
 mod kafka_quorum;
 mod kafka_tool_names;
+mod messages;
 mod partitions;
 mod perf;
 mod plan;
@@ -24,6 +25,7 @@ mod secured;
 mod security;
 mod serve;
 mod share_groups;
+mod tables;
 mod topics;
 
 use ottla_tests::Suite;
@@ -44,6 +46,8 @@ pub(crate) fn suite() -> Suite {
     serve::add(&mut suite);
     dump::add(&mut suite);
     files::add(&mut suite);
+    messages::add(&mut suite);
+    tables::add(&mut suite);
     perf::add(&mut suite);
     profiles::add(&mut suite);
     topics::add(&mut suite);

@@ -11,6 +11,7 @@ mod operators;
 mod rules;
 mod seams;
 pub(crate) mod site;
+mod teams;
 
 use ottla_tests::Suite;
 
@@ -22,5 +23,6 @@ pub(crate) fn suite() -> Suite {
     operators::add(&mut suite);
     rules::add(&mut suite);
     seams::add(&mut suite);
+    teams::add(&mut suite);
     suite
 }

@@ -92,7 +92,7 @@ fn rules_of_the_cluster_are_tried_out_and_then_enforced() {
     broker
         .tool("doctor")
         .run()
-        .expect_text("topic legacy breaks the rule retention.ms<=604800000");
+        .expect_text("topic legacy breaks the rule retention.ms<=7d");
     // Automatic creation gets the defaults, and groups still get their internal topic.
     broker.tool("produce a.b.c").stdin("x\n").succeed();
     assert_eq!(

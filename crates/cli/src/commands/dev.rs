@@ -12,10 +12,12 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use ottla_client::Address;
 use ottla_platform::net;
+use ottla_platform::work::blocking;
 use tokio::time::{sleep, timeout};
 
 use super::health;
 use super::serve::StopSignals;
+use crate::commands::apply;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
@@ -90,12 +92,21 @@ struct DevBroker {
 }
 
 impl DevArgs {
-    pub(crate) async fn run(self) -> Result<(), CommandError> {
+    pub(crate) async fn run(mut self) -> Result<(), CommandError> {
         let mut signals = StopSignals::listen().map_err(CommandError::failed)?;
         self.check_ports().await?;
         self.check_directory()?;
+        // Otherwise the brokers apply the files themselves, which needs no credentials.
+        let has_schemas =
+            apply::defines_schemas(&Vec::from_iter(self.apply.iter().map(PathBuf::from)))?;
+        let files = if has_schemas {
+            std::mem::take(&mut self.apply)
+        } else {
+            Vec::new()
+        };
+        let is_new = !self.directory(1).join("meta.properties").exists();
         if let Some(warning) = unoptimized_warning() {
-            eprintln!("{warning}.");
+            message!("{warning}.");
         }
         let mut brokers = Vec::new();
         let running = async {
@@ -108,6 +119,9 @@ impl DevArgs {
                 })?);
             }
             wait_until_ready(&mut brokers).await?;
+            if has_schemas && is_new {
+                self.apply_files(&files).await?;
+            }
             self.print(&brokers)?;
             report_exits(&mut brokers).await
         };
@@ -164,7 +178,7 @@ impl DevArgs {
                 self.data.display()
             ))),
             Some(_) if !self.topic.is_empty() || !self.apply.is_empty() => {
-                eprintln!(
+                message!(
                     "the cluster already exists, and --topic and --apply take effect only at its first start"
                 );
                 Ok(())
@@ -221,6 +235,34 @@ impl DevArgs {
         })
     }
 
+    /// The command gets none of the user's variables, which could name another cluster.
+    async fn apply_files(&self, files: &[String]) -> Result<(), CommandError> {
+        let mut command = Command::new(std::env::current_exe().map_err(CommandError::failed)?);
+        let registry = format!("http://{}", address(self.http_port));
+        command
+            .args([
+                "apply",
+                "--yes",
+                "-b",
+                &address(self.port),
+                "--registry",
+                &registry,
+                "--",
+            ])
+            .args(files);
+        command
+            .env_clear()
+            .stdin(Stdio::null())
+            .stdout(Stdio::null());
+        match blocking(move || command.status()).await {
+            Ok(Ok(status)) if status.success() => Ok(()),
+            _ => Err(CommandError::failed(format!(
+                "the files of --apply were not applied: correct them, remove {}, and start again",
+                self.data.display()
+            ))),
+        }
+    }
+
     fn print(&self, brokers: &[DevBroker]) -> io::Result<()> {
         let servers = Vec::from_iter(brokers.iter().map(|it| address(it.ports.clients)));
         let http = address(self.http_port);
@@ -239,7 +281,7 @@ impl DevArgs {
             ))?;
         }
         output.finish()?;
-        eprintln!("The cluster is ready. Press Ctrl-C to stop it.");
+        message!("The cluster is ready. Press Ctrl-C to stop it.");
         Ok(())
     }
 }
@@ -260,7 +302,7 @@ impl DevBroker {
 }
 
 async fn wait_until_ready(brokers: &mut [DevBroker]) -> Result<(), CommandError> {
-    eprintln!("Starting {}", counted(brokers.len(), "broker"));
+    message!("Starting {}", counted(brokers.len(), "broker"));
     let (mut ready, mut reported) = (0, Instant::now());
     while ready < brokers.len() {
         if let Some(broker) = brokers
@@ -280,7 +322,7 @@ async fn wait_until_ready(brokers: &mut [DevBroker]) -> Result<(), CommandError>
         }
         if reported.elapsed() > PROGRESS_INTERVAL {
             reported = Instant::now();
-            eprintln!(
+            message!(
                 "Waiting for broker {}; see {}",
                 broker.id,
                 broker.log.display()
@@ -306,7 +348,7 @@ async fn report_exits(brokers: &mut Vec<DevBroker>) -> Result<(), CommandError> 
     while !brokers.is_empty() {
         sleep(POLL_INTERVAL * 4).await;
         for DevBroker { id, log, .. } in brokers.extract_if(.., DevBroker::has_exited) {
-            eprintln!(
+            message!(
                 "Broker {id} has exited; see {}. The next `ottla dev` starts it again.",
                 log.display()
             );
@@ -317,7 +359,7 @@ async fn report_exits(brokers: &mut Vec<DevBroker>) -> Result<(), CommandError> 
 
 async fn stop(brokers: &mut [DevBroker]) {
     if !brokers.iter_mut().all(DevBroker::has_exited) {
-        eprintln!("Stopping the brokers; press Ctrl-C again to kill them");
+        message!("Stopping the brokers; press Ctrl-C again to kill them");
     }
     brokers
         .iter_mut()

@@ -28,6 +28,8 @@ pub(crate) enum PushCommand {
     Create(CreatePushArgs),
     Update(UpdatePushArgs),
     RotateSecret(RotateSecretArgs),
+    /// List the push subscriptions with their states
+    List(crate::commands::job::ListJobsArgs),
 }
 
 /// Create a push subscription, and print the secret that signs its requests
@@ -194,6 +196,7 @@ impl PushCommand {
         let secret = new_signing_secret(secret_bytes());
         let setting = (PUSH_SECRET, Some(secret.expose().to_owned()));
         match self {
+            PushCommand::List(command) => return command.run(Some(JobKind::Push)).await,
             PushCommand::Create(CreatePushArgs { job, url, options }) => {
                 let mut configs = options.read(Some(url))?;
                 configs
@@ -202,7 +205,7 @@ impl PushCommand {
                 configs.extend([(PUSH_TOPIC, Some(job.topic.clone())), setting]);
                 job.create(&job.connect().await?, JobKind::Push, configs)
                     .await?;
-                eprintln!(
+                message!(
                     "created push subscription {}; its endpoint needs this signing secret, which cannot be shown again",
                     job.name
                 );
@@ -216,7 +219,7 @@ impl PushCommand {
                 let setting = (PUSH_SECRET, Some(read_text(&path)?.trim().to_owned()));
                 let (client, job) = job.open_as(JobKind::Push).await?;
                 update(&client, &job, &[setting].into()).await?;
-                eprintln!(
+                message!(
                     "the requests of {} are now signed with the secret in {}",
                     job.name,
                     path.display()
@@ -237,13 +240,13 @@ impl PushCommand {
                 )
                 .await?;
                 if finish {
-                    eprintln!(
+                    message!(
                         "the requests of {} are now signed with the current secret only",
                         job.name
                     );
                     return Ok(());
                 }
-                eprintln!(
+                message!(
                     "when the endpoint has this secret, run `ottla push rotate-secret {} --finish`",
                     job.name
                 );
@@ -275,7 +278,7 @@ impl UpdatePushArgs {
             );
         }
         update(&client, &job, &changes).await?;
-        eprintln!("updated push subscription {}", job.name);
+        message!("updated push subscription {}", job.name);
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use crate::arguments::{OttlaArgs, OttlaCommand};
 use crate::failure::CommandError;
 use crate::logging::{self, LogFormat};
+use crate::output::Output;
 
 /// Threads for a command that is a client: one for the network, one for itself.
 const CLIENT_THREADS: usize = 2;
@@ -18,6 +19,11 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Serve(serve) => serve.run(),
         OttlaCommand::Completions(completions) => completions.run(OttlaArgs::clap_command()),
         OttlaCommand::Man(man) => man.run(OttlaArgs::clap_command()),
+        OttlaCommand::Version => {
+            let mut output = Output::new();
+            output.bytes(OttlaArgs::clap_command().render_version().as_bytes())?;
+            Ok(output.finish()?)
+        }
         OttlaCommand::Dump(dump) => dump.run(),
         OttlaCommand::Profile(profile) => profile.run(),
         OttlaCommand::Dev(dev) => as_client(dev.run()),

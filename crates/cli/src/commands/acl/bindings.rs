@@ -9,7 +9,7 @@ pub(in crate::commands) async fn read_all(client: &Client) -> Result<Vec<AclEntr
     let all = client.admin().describe_acls().await?;
     let mut known: Vec<AclEntry> = all.iter().filter_map(entry).collect();
     if known.len() < all.len() {
-        eprintln!(
+        message!(
             "ottla: ignoring {} ACLs with resource types or operations that this version does not support",
             all.len() - known.len()
         );

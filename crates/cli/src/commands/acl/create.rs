@@ -183,7 +183,7 @@ impl CreateAclsArgs {
             (false, true) => "would create",
             (false, false) => "created",
         };
-        eprintln!("{done}: {}", text::sentence(&created.acl));
+        message!("{done}: {}", text::sentence(&created.acl));
         Ok(())
     }
 }

@@ -54,7 +54,7 @@ impl DeleteAclsArgs {
         let all = read_all(&client).await?;
         let selected = self.selection.select(&all, NamedResource::Exactly)?;
         if selected.is_empty() {
-            eprintln!("no ACL matches the filters, so nothing was deleted");
+            message!("no ACL matches the filters, so nothing was deleted");
             return Ok(());
         }
         let selected: Vec<AclEntry> = selected.into_iter().cloned().collect();
@@ -71,9 +71,9 @@ impl DeleteAclsArgs {
                 object.insert("deleted".to_owned(), (!self.dry_run).into());
                 output.json(&object)?;
             } else if self.dry_run {
-                eprintln!("would delete: {}", text::sentence(&acl));
+                message!("would delete: {}", text::sentence(&acl));
             } else {
-                eprintln!("deleted: {}", text::sentence(&acl));
+                message!("deleted: {}", text::sentence(&acl));
             }
             Ok(())
         });

@@ -151,12 +151,12 @@ impl ExplainArgs {
         output.finish()?;
         let count = self.acls_for_certain_hosts(&acls, &explanation);
         if count > 0 && self.host.is_none() && !reason.allows() {
-            eprintln!(
+            message!(
                 "host-specific ACLs were ignored ({count}): specify the client's address with --host"
             );
         }
         if settings.is_trial {
-            eprintln!("ottla.authorizer.mode is log, so denials are logged but not enforced");
+            message!("ottla.authorizer.mode is log, so denials are logged but not enforced");
         }
         Ok(())
     }

@@ -227,6 +227,13 @@ fn changed<T: Clone + PartialEq>(
 }
 
 impl PlannedChange {
+    pub(super) fn defines_tenant(&self) -> bool {
+        matches!(
+            self,
+            PlannedChange::CreateTenant(..) | PlannedChange::AlterTenant(..)
+        )
+    }
+
     pub(super) fn deleted_topic(&self) -> Option<&str> {
         match self {
             PlannedChange::DeleteTopic(name) => Some(name.as_str()),

@@ -93,7 +93,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<ClusterDefinitions, CommandError
             let directory = file.parent().unwrap_or(Path::new(""));
             let added = bytes.and_then(|bytes| add_file(&mut definitions, &bytes, directory));
             if added.map_err(|error| in_file(&file, error))? == 0 {
-                eprintln!("warning: {} defines nothing", file.display());
+                message!("warning: {} defines nothing", file.display());
             }
         }
     }

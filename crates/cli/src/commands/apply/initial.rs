@@ -150,6 +150,11 @@ impl InitialDefinitions {
     }
 }
 
+/// Whether the files define a schema, which a broker cannot register at its start.
+pub(crate) fn defines_schemas(paths: &[PathBuf]) -> Result<bool, CommandError> {
+    Ok(!files::read(paths)?.schemas.is_empty())
+}
+
 /// Whether other brokers may be the cause: they have not started yet, or they were quicker.
 fn may_pass(error: &ClientError) -> bool {
     use ErrorCode::{InvalidPartitions, InvalidReplicationFactor, TopicAlreadyExists};

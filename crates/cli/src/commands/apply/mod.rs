@@ -6,6 +6,7 @@
 //! - `diff`: the changes between the two. Pure;
 //! - `dependents`: the topics that are not pruned, and `pruning`: the same for what tenants own;
 //! - `execute`: checking and making the changes;
+//! - `rules`: checking topics against the tenants of the same files;
 //! - `schemas`: the same for schemas, which are in the registry;
 //! - `function_schemas`: the functions that must take up new schemas of their targets;
 //! - `initial`: what a broker applies when a new cluster starts.
@@ -19,9 +20,10 @@ mod files;
 mod function_schemas;
 mod initial;
 mod pruning;
+mod rules;
 mod run;
 mod schemas;
 mod tenants;
 
-pub(crate) use initial::InitialDefinitions;
+pub(crate) use initial::{InitialDefinitions, defines_schemas};
 pub(crate) use run::ApplyArgs;

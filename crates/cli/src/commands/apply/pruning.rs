@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use ottla_client::Client;
-use ottla_metadata::acl::{Operation, ResourceType};
+use ottla_metadata::acl::ResourceType;
 use ottla_metadata::tenant::{Tenant, Tenants};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::tenants::parent_of;
 
 use super::definitions::{ClusterDefinitions, DefinitionKind};
 use crate::failure::CommandError;
+use crate::own_tenants::own_tenants;
 
 /// Whose resources are pruned.
 pub(super) struct PruneScope {
@@ -36,20 +37,11 @@ impl PruneScope {
                 "tenant {unknown:?} does not exist, or you have no permission to describe it: run `ottla tenant list`"
             )));
         }
-        let mut owners = named.to_vec();
-        // Without this permission, a user sees only the tenants of which it is an admin, and their namespaces.
-        if named.is_empty()
-            && !visible.is_empty()
-            && client
-                .admin()
-                .cluster_operations()
-                .await
-                .denies(Operation::DescribeConfigs.code())
-        {
-            let is_highest =
-                |name: &&String| parent_of(name).is_none_or(|it| !visible.contains_key(it));
-            owners.extend(visible.keys().filter(is_highest).cloned());
-        }
+        let owners = if named.is_empty() {
+            own_tenants(client).await
+        } else {
+            named.to_vec()
+        };
         Ok(PruneScope {
             tenants: Tenants::from_iter(visible),
             owners,

@@ -15,6 +15,7 @@ use super::pruning::PruneScope;
 use super::schemas::{self, SchemaChange};
 use super::{execute, export, files, tenants};
 use crate::commands::schema::registry::{RegistryConnection, RegistryUrlArg};
+use crate::commands::tenant::print_warnings;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
@@ -136,7 +137,7 @@ impl ApplyArgs {
             .await?;
         }
         if changes.is_empty() && schema_changes.is_empty() {
-            eprintln!("no changes: the cluster already matches the files");
+            message!("no changes: the cluster already matches the files");
             return Ok(());
         }
         // Not `?`: a closed output would end the command as a success.
@@ -147,6 +148,7 @@ impl ApplyArgs {
             ))
         })?;
         let mut rejections = execute::check(&client, &changes).await;
+        rejections.extend(super::rules::check(&client, (&present, &wanted), &changes).await?);
         for (change, registry) in schema_changes.iter().zip(registry.iter().cycle()) {
             rejections.extend(change.rejections(registry).await);
         }
@@ -165,7 +167,7 @@ impl ApplyArgs {
             .collect();
         self.confirm.warn_of_readers(&client, &deleted).await;
         if self.dry_run {
-            eprintln!("would make {count}");
+            message!("would make {count}");
             return Ok(());
         }
         self.confirm
@@ -174,10 +176,13 @@ impl ApplyArgs {
             .await
             .map_err(|(made, error)| {
                 CommandError::failed(format!(
-                    "{error}\nottla: {made} of {count} were made; run the command again to apply the rest"
+                    "{error}\nottla: {made} of {count} were made; when you have removed the cause, run the command again to apply the rest"
                 ))
             })?;
-        eprintln!("made {count}");
+        message!("made {count}");
+        if changes.iter().any(PlannedChange::defines_tenant) {
+            print_warnings(&client, wanted.tenants.keys()).await;
+        }
         Ok(())
     }
 
@@ -192,7 +197,7 @@ impl ApplyArgs {
             let scope = PruneScope::read(client, &self.tenant).await?;
             for (tenant, count) in scope.spare(&mut present, wanted, &self.prune) {
                 let (tenant, count) = (escaped(&tenant), counted(count, "resource"));
-                eprintln!(
+                message!(
                     "not pruning {count} of tenant {tenant}, unless you add --tenant {tenant}"
                 );
             }
@@ -200,7 +205,7 @@ impl ApplyArgs {
         for (name, owner) in dependent_topics(client, &present, wanted).await? {
             present.topics.remove(&name);
             let (name, owner) = (escaped(&name), escaped(&owner));
-            eprintln!("topic {name} is not pruned, because it belongs to {owner}");
+            message!("topic {name} is not pruned, because it belongs to {owner}");
         }
         Ok(present)
     }
@@ -257,19 +262,19 @@ async fn export_all(client: &Client) -> Result<(), CommandError> {
     // Older brokers cannot list them, and the user may have permission only for the rest.
     if let Err(error) = present.read_groups(client, &none, true).await {
         present.groups.clear();
-        eprintln!(
+        message!(
             "warning: the settings of groups are not exported: {}",
             escaped(&error.to_string())
         );
     }
     match tenants::read(client).await {
         Ok(tenants) => present.tenants = tenants,
-        Err(error) => eprintln!(
+        Err(error) => message!(
             "warning: tenants are not exported: {}",
             escaped(&error.to_string())
         ),
     }
-    eprintln!(
+    message!(
         "note: an export never contains {}",
         CopyMethod::Export.left_out()
     );

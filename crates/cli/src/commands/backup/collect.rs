@@ -17,6 +17,7 @@ use super::manifest::{
     BackupPart,
 };
 use crate::failure::CommandError;
+use crate::own_tenants::own_tenants;
 use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
 /// Without `topics`, all of them.
@@ -223,7 +224,9 @@ async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(
         Err(error) if error.is_unsupported() => Vec::new(),
         resources => resources?,
     };
-    resources.push(ConfigResource::AllBrokers);
+    if own_tenants(client).await.is_empty() {
+        resources.push(ConfigResource::AllBrokers);
+    }
     manifest.tenants = client.admin().describe_tenants().await?;
     let mut outcome = Ok(());
     let visit = |resource: &ConfigResource, entries: Result<Vec<ConfigEntry>, ClientError>| match (

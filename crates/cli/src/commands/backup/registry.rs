@@ -17,6 +17,7 @@ use super::brokers::ClusterBrokers;
 use crate::commands::schema::registry::RegistryConnection;
 use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::own_tenants::own_tenants;
 
 const ADDRESS: &str = "ottla.http.address";
 const ID_PATH: &str = "/v1/metadata/id";
@@ -59,9 +60,17 @@ pub(in crate::commands) async fn find(
     Ok(registry)
 }
 
-/// The whole registry, as `ottla schema export` prints it.
-pub(in crate::commands) async fn export(registry: &RegistryConnection) -> Result<String, String> {
-    let bytes = get(registry, "/_schemas", EXPORT_BYTES_MAX).await?;
+/// The whole registry, as `ottla schema export` prints it. The admin of a tenant gets what the tenant owns.
+pub(in crate::commands) async fn export(
+    client: &Client,
+    registry: &RegistryConnection,
+) -> Result<String, String> {
+    let path = if own_tenants(client).await.is_empty() {
+        "/_schemas"
+    } else {
+        "/_schemas?owned=true"
+    };
+    let bytes = get(registry, path, EXPORT_BYTES_MAX).await?;
     String::from_utf8(bytes).map_err(|_| "the registry's export is not valid UTF-8".to_owned())
 }
 

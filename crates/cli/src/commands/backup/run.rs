@@ -25,6 +25,7 @@ use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::interruption::unless_interrupted;
 use crate::output::Output;
+use crate::own_tenants::own_tenants;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
 
@@ -122,20 +123,26 @@ impl BackupArgs {
             )
         };
         if !manifest.secret_configs.is_empty() {
-            eprintln!(
+            message!(
                 "ottla: secret configs are not in the backup: {}",
                 some_of(&manifest.secret_configs)
             );
         }
+        if let tenants @ [_, ..] = &own_tenants(&client).await[..] {
+            message!(
+                "note: you are the admin of {}, so the backup lacks the cluster's configs, and the schemas, users, ACLs and quotas of others",
+                some_of(tenants)
+            );
+        }
         if self.topic.is_empty() && !self.json {
-            eprintln!(
+            message!(
                 "note: a backup never contains {}",
                 CopyMethod::Backup.left_out()
             );
         }
         let omitted = manifest.omitted_partitions();
         if !omitted.is_empty() {
-            eprintln!("ottla: {OMITTED_RECORDS}: {}", some_of(&omitted));
+            message!("ottla: {OMITTED_RECORDS}: {}", some_of(&omitted));
         }
         if self.json {
             let mut object = manifest.counts_json();
@@ -152,11 +159,11 @@ impl BackupArgs {
         };
         let (file, summary) = (self.file.display(), manifest.summary());
         match bytes {
-            Some(bytes) => eprintln!(
+            Some(bytes) => message!(
                 "wrote {file} ({}): {summary}, {records}",
                 format_bytes(bytes as f64)
             ),
-            None => eprintln!("would write {file}: {summary}, {records}"),
+            None => message!("would write {file}: {summary}, {records}"),
         }
         Ok(())
     }
@@ -260,15 +267,15 @@ async fn require_readable(client: &Client, ranges: &OffsetRanges) -> Result<(), 
 async fn read_schemas(client: &Client, url: Option<&str>) -> Result<Option<String>, CommandError> {
     let brokers = ClusterBrokers::read(client).await?;
     let exported = match registry::find(client, &brokers, url).await {
-        Ok(found) => registry::export(&found).await,
+        Ok(found) => registry::export(client, &found).await,
         Err(why) => Err(why),
     };
     match exported {
         Ok(schemas) => Ok(Some(schemas)),
         Err(why) if url.is_some() => Err(CommandError::Failed(why)),
         Err(why) => {
-            eprintln!("ottla: schemas are not in the backup: {why}");
-            eprintln!(
+            message!("ottla: schemas are not in the backup: {why}");
+            message!(
                 "ottla: to include the schemas, set --registry to the URL of an Ottla broker's HTTP port; \
                  otherwise, save them separately and use --skip schemas"
             );

@@ -42,6 +42,8 @@ pub(crate) enum CaptureCommand {
     /// Commit now, and wait until the table has all records that the topic has at this moment, up to an open transaction
     Flush(JobArgs),
     View(ViewCaptureArgs),
+    /// List the captures with their states
+    List(crate::commands::job::ListJobsArgs),
 }
 
 /// Create a capture, which turns each committed record into exactly one row
@@ -164,11 +166,12 @@ impl CaptureOptions {
 impl CaptureCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            CaptureCommand::List(command) => command.run(Some(JobKind::Capture)).await,
             CaptureCommand::Create(command) => command.run().await,
             CaptureCommand::Update(UpdateCaptureArgs { job, options }) => {
                 let (client, job) = job.open_as(JobKind::Capture).await?;
                 update(&client, &job, &options.configs(&job.topic)).await?;
-                eprintln!("updated capture {}", job.name);
+                message!("updated capture {}", job.name);
                 Ok(())
             }
             CaptureCommand::Flush(job) => {
@@ -199,7 +202,7 @@ impl CreateCaptureArgs {
                 .get("cleanup.policy")
                 .is_some_and(|it| it.contains("compact"))
         }) {
-            eprintln!(
+            message!(
                 "warning: {topic} is compacted, so the table lacks records that are replaced before they are captured: set min.compaction.lag.ms higher than --every"
             );
         }
@@ -226,7 +229,7 @@ impl CreateCaptureArgs {
         self.job
             .create(&client, JobKind::Capture, configs.clone())
             .await?;
-        eprintln!("created capture {name}");
+        message!("created capture {name}");
         if self.options.value.is_none() {
             explain_format(&client, name, topic).await;
         }
@@ -246,7 +249,7 @@ impl CreateCaptureArgs {
         );
         loop {
             if let Some(table) = patience.describe(&client, &job).await?.table() {
-                eprintln!(
+                message!(
                     "to query its table, run: duckdb -c \"{}\"",
                     escaped(&table.query())
                 );
@@ -270,7 +273,7 @@ async fn explain_format(client: &Client, name: &str, topic: &str) {
         .find(|it| it.name == DEFAULT_FORMAT)
         .and_then(|it| it.value);
     if chosen.is_some_and(|it| it != PartFormat::Schema.name()) {
-        eprintln!(
+        message!(
             "{topic} has no schema yet, so values that name a schema will get a column for each field, and all others will be text \
              in the column value"
         );
@@ -358,9 +361,10 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
             })
             .sum();
         if left == 0 {
-            eprintln!(
+            message!(
                 "the table of {} has all records of {}{exception}",
-                job.name, job.topic
+                job.name,
+                job.topic
             );
             return Ok(());
         }

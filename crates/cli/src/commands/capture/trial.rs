@@ -97,8 +97,8 @@ pub(super) async fn run(
     errors
         .iter()
         .take(SHOWN_ERRORS_MAX)
-        .for_each(|it| eprintln!("{it}"));
-    eprintln!(
+        .for_each(|it| message!("{it}"));
+    message!(
         "of the last {}, {} would become rows with an error",
         counted(records.len(), "record"),
         errors.len()

@@ -72,7 +72,7 @@ impl ViewCaptureArgs {
             }
         }
         if let dropped @ [_, ..] = &view.dropped_columns()[..] {
-            eprintln!(
+            message!(
                 "warning: the view leaves out these columns, which the database no longer has: {}. If one was renamed, add --renamed \
                  OLD=NEW, or else the rows that have not changed since lack its value",
                 escaped(&dropped.join(", "))
@@ -84,7 +84,7 @@ impl ViewCaptureArgs {
         };
         let source = self.table.unwrap_or(scan);
         if source.ends_with(".metadata.json')") {
-            eprintln!(
+            message!(
                 "warning: this view reads only the present snapshot: to follow the table, name it in your catalog with --table"
             );
         }
@@ -94,7 +94,7 @@ impl ViewCaptureArgs {
             .get(CAPTURE_RETENTION)
             .is_some_and(|it| it != "-1")
         {
-            eprintln!(
+            message!(
                 "warning: the table has a retention, so the view lacks the keys that have not changed for that long, \
                  and can show an earlier row of a key if its timestamps are out of order"
             );

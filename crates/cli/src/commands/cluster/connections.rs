@@ -74,7 +74,7 @@ impl ConnectionsArgs {
                 ))
             })?;
             if report.omitted > 0 {
-                eprintln!(
+                message!(
                     "warning: broker {node} has left out its newest {}",
                     counted(report.omitted, "connection")
                 );

@@ -79,7 +79,7 @@ impl DecommissionArgs {
         if self.json {
             output.json(&json!({"node": leaving.0, "moved": partitions, "unregistered": true}))?;
         } else {
-            eprintln!("broker {leaving} is unregistered: it can be stopped");
+            message!("broker {leaving} is unregistered: it can be stopped");
         }
         Ok(output.finish()?)
     }
@@ -92,9 +92,10 @@ impl DecommissionArgs {
             }));
         }
         if self.dry_run {
-            eprintln!(
+            message!(
                 "would move {}-{} to brokers {ids:?}",
-                one.topic, one.partition
+                one.topic,
+                one.partition
             );
         }
         Ok(())
@@ -180,7 +181,7 @@ async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), 
     loop {
         let remaining = remaining(client, leaving).await?;
         for node in remaining.fenced.difference(&reported) {
-            eprintln!(
+            message!(
                 "ottla: broker {node} is out of service, which blocks the reassignments: \
                  start the broker, or cancel the reassignments with \
                  `ottla partition cancel` and run this command again"

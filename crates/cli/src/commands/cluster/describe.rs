@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clap::Args;
 use ottla_client::admin::{ClusterDescription, QuorumDescription};
 use ottla_client::cluster::TopicMetadata;
-use ottla_protocol::NodeId;
+use ottla_protocol::{ErrorCode, NodeId};
 use serde_json::{Value, json};
 
 use crate::connect::ConnectArgs;
@@ -35,7 +35,16 @@ impl DescribeClusterArgs {
         let described = ClusterDetails {
             cluster: client.admin().describe_cluster().await?,
             topics: client.admin().list_topics().await?,
-            quorum: client.admin().describe_quorum().await?,
+            quorum: match client.admin().describe_quorum().await {
+                Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                    message!(
+                        "note: without the DESCRIBE permission on the cluster, the metadata quorum is not shown, and only the \
+                         topics that you may describe are counted"
+                    );
+                    None
+                }
+                described => Some(described?),
+            },
         };
         let mut output = Output::new();
         if self.json {
@@ -52,7 +61,7 @@ impl DescribeClusterArgs {
 struct ClusterDetails {
     cluster: ClusterDescription,
     topics: Vec<Arc<TopicMetadata>>,
-    quorum: QuorumDescription,
+    quorum: Option<QuorumDescription>,
 }
 
 impl ClusterDetails {
@@ -68,10 +77,11 @@ impl ClusterDetails {
 
     /// The broker's role in the metadata quorum.
     fn role(&self, node: NodeId) -> &'static str {
-        match () {
-            () if self.quorum.leader == node => "leader",
-            () if self.quorum.voter(node).is_some() => "voter",
-            () => "observer",
+        match &self.quorum {
+            None => "?",
+            Some(quorum) if quorum.leader == node => "leader",
+            Some(quorum) if quorum.voter(node).is_some() => "voter",
+            Some(_) => "observer",
         }
     }
 
@@ -136,11 +146,11 @@ impl ClusterDetails {
             .collect();
         json!({
             "cluster_id": self.cluster.cluster_id,
-            "metadata": {
-                "leader": self.quorum.leader.0,
-                "leader_epoch": self.quorum.leader_epoch,
-                "high_watermark": self.quorum.high_watermark,
-            },
+            "metadata": self.quorum.as_ref().map(|it| json!({
+                "leader": it.leader.0,
+                "leader_epoch": it.leader_epoch,
+                "high_watermark": it.high_watermark,
+            })),
             "brokers": brokers,
         })
     }
@@ -169,13 +179,13 @@ mod tests {
                 brokers: Vec::new(),
             },
             topics: Vec::new(),
-            quorum: QuorumDescription {
+            quorum: Some(QuorumDescription {
                 leader: NodeId(1),
                 leader_epoch: LeaderEpoch(1),
                 high_watermark: Offset(0),
                 voters: vec![member(1), member(2), member(3)],
                 observers: vec![member(3), member(4)],
-            },
+            }),
         };
         let roles = [1, 2, 3, 4].map(|node| described.role(NodeId(node)));
         assert_eq!(roles, ["leader", "voter", "observer", "observer"]);

@@ -110,9 +110,9 @@ impl SetFeatureArgs {
         if self.json {
             output.json(&json!({"name": name, "level": level, "dry_run": self.dry_run}))?
         } else if self.dry_run {
-            eprintln!("would set {name} to level {level}")
+            message!("would set {name} to level {level}")
         } else {
-            eprintln!("{name} is now at level {level}")
+            message!("{name} is now at level {level}")
         }
         Ok(output.finish()?)
     }

@@ -41,9 +41,9 @@ impl RebalanceLeadersArgs {
         if self.json {
             output.json(&json!({"elected": elected, "failed": failures.len()}))?
         } else if self.dry_run {
-            eprintln!("partitions that would get a new leader: {elected}")
+            message!("partitions that would get a new leader: {elected}")
         } else {
-            eprintln!("partitions with a new leader: {elected}")
+            message!("partitions with a new leader: {elected}")
         }
         output.finish()?;
         report_each(failures.into_iter().map(Err::<(), _>), |()| Ok(()))

@@ -107,7 +107,7 @@ impl Voter {
                 &json!({"node": self.node, "votes": votes, "voters": voters, "dry_run": true}),
             )?
         } else {
-            eprintln!(
+            message!(
                 "the voters would be {:?}, and the quorum would tolerate the failure of {spare} of them",
                 Vec::from_iter(voters)
             )
@@ -120,9 +120,9 @@ impl Voter {
         match (self.json, votes) {
             (true, _) => output.json(&json!({"node": self.node, "votes": votes}))?,
             (false, true) => {
-                eprintln!("broker {} is now a voter of the metadata quorum", self.node)
+                message!("broker {} is now a voter of the metadata quorum", self.node)
             }
-            (false, false) => eprintln!(
+            (false, false) => message!(
                 "broker {} is no longer a voter of the metadata quorum",
                 self.node
             ),

@@ -76,9 +76,9 @@ impl AlterConfigArgs {
         }
         let count = counted(changes.len(), "change");
         if self.dry_run {
-            eprintln!("{resource}: {count} would be made");
+            message!("{resource}: {count} would be made");
         } else {
-            eprintln!("{resource}: {count} made");
+            message!("{resource}: {count} made");
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ pub(super) async fn backlog(
     if source.config.offset_reset == OffsetResetPolicy::Latest
         && partitions.iter().any(|it| !committed.contains_key(it))
     {
-        eprintln!(
+        message!(
             "hint: partitions without a committed offset start at the end; to read their records, add --from earliest"
         );
     }
@@ -122,7 +122,7 @@ pub(super) async fn read_in_share_group(
     };
     let read = Box::pin(until_interrupted(reading)).await;
     if limits.printed == 0 {
-        eprintln!(
+        message!(
             "hint: a new share group skips existing records, unless its config share.auto.offset.reset is earliest"
         );
     }

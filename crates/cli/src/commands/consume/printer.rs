@@ -220,7 +220,7 @@ impl RecordPrinter {
             self.undecoded += 1;
             if self.undecoded <= REPORTED_PROBLEMS_MAX {
                 let (part, why) = (part.name(), escaped(&why.to_string()));
-                eprintln!(
+                message!(
                     "warning: {partition} at offset {}: the {part} is not decoded: {why}",
                     record.offset
                 );
@@ -243,7 +243,7 @@ impl RecordPrinter {
         self.output.flush()?;
         self.progress.finish();
         if self.undecoded > REPORTED_PROBLEMS_MAX {
-            eprintln!(
+            message!(
                 "warning: {} could not be decoded in all",
                 counted(self.undecoded, "record")
             );
@@ -252,7 +252,7 @@ impl RecordPrinter {
             self.report_missing_paths();
         }
         if !self.filter.is_empty() {
-            eprintln!(
+            message!(
                 "{} of {} matched",
                 self.matched,
                 counted(self.read, "record")
@@ -291,14 +291,14 @@ impl RecordPrinter {
         };
         // JSON is printed for programs, which often want the bytes.
         if self.format != RecordFormat::Json || io::stdout().is_terminal() {
-            eprintln!("hint: {topic} {what}; add --decode to print its records as JSON");
+            message!("hint: {topic} {what}; add --decode to print its records as JSON");
         }
         self.has_hinted = true;
     }
 
     fn report_missing_paths(&self) {
         for path in self.filter.missing_paths() {
-            eprintln!(
+            message!(
                 "warning: the path {} was not found in any record so far ({} read)",
                 escaped(path),
                 self.read

@@ -239,10 +239,10 @@ impl ConsumeArgs {
             .ranges(&starts, self.ends(source, partitions).await?)
             .await?;
         match (self.offset, &self.from) {
-            (None, ConsumeStart::Latest) => eprintln!(
+            (None, ConsumeStart::Latest) => message!(
                 "hint: reading starts at the end, so there is nothing to print; add --from earliest or --last 10"
             ),
-            (Some(1..), _) | (None, ConsumeStart::Moment(_)) if ends.are_reached() => eprintln!(
+            (Some(1..), _) | (None, ConsumeStart::Moment(_)) if ends.are_reached() => message!(
                 "hint: there are no records between this start and the end; `ottla topic describe` shows the offsets"
             ),
             _ => {}

@@ -168,7 +168,7 @@ impl DoctorArgs {
                     page.lines().filter(is_kept).collect()
                 }
                 Err(error) => {
-                    eprintln!(
+                    message!(
                         "ottla: the bundle has no metrics because the request to {url} \
                          failed: {error}"
                     );
@@ -178,7 +178,7 @@ impl DoctorArgs {
         }
         let written = write_private(path, format!("{bundle:#}\n").as_bytes());
         written.map_err(|error| CommandError::failed(format!("{}: {error}", path.display())))?;
-        eprintln!(
+        message!(
             "wrote {}; the file contains host, topic and group names, so review it before you share it",
             path.display()
         );

@@ -93,7 +93,7 @@ impl DumpArgs {
                 ) {
                     Err(CommandError::Failed(text)) => {
                         let _ = session.output.flush();
-                        eprintln!("ottla: {text}");
+                        message!("ottla: {text}");
                         session.is_corrupt = true;
                     }
                     printed => printed?,
@@ -127,7 +127,7 @@ impl DumpSession<'_> {
     pub(super) fn report_corrupt(&mut self, file: &str, what: &str) {
         // Keeps errors and output in order.
         let _ = self.output.flush();
-        eprintln!("ottla: {file}: {what}");
+        message!("ottla: {file}: {what}");
         self.is_corrupt = true;
     }
 
@@ -151,7 +151,7 @@ impl DumpSession<'_> {
         if let Some(directory) = path.ancestors().nth(2).filter(|it| *it != self.logged.0) {
             let logged = LoggedFrames::read(&RealDisk, directory).unwrap_or_else(|error| {
                 // The segment may be a copy in another program's directory.
-                eprintln!(
+                message!(
                     "ottla: {}: the newest records may be missing, because the write-ahead log cannot be read: {error}",
                     directory.display()
                 );

@@ -132,7 +132,7 @@ impl DeleteModuleArgs {
         self.confirm
             .ask_on_cluster(&client, &format!("delete module {hash}"))?;
         write_pieces(&client, &hash, module.pieces.keys().map(|it| (*it, None))).await?;
-        eprintln!("deleted module {hash}");
+        message!("deleted module {hash}");
         Ok(())
     }
 }

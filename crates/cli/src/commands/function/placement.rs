@@ -34,7 +34,7 @@ pub(super) async fn kept_placement(
                 let base = base.filter(|it| *it > 0 || count == source_count);
                 items.extend(base.map(|it| format!("{target}:{it}")));
             }
-            Err(_) => eprintln!(
+            Err(_) => message!(
                 "warning: the keys that topic {} already has could not be read, so the function may put them into other \
                  partitions: check that the topic is available, and that you have permission to read it",
                 escaped(target)

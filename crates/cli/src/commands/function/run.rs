@@ -24,6 +24,8 @@ pub(crate) enum FunctionCommand {
     Create(CreateFunctionArgs),
     Update(UpdateFunctionArgs),
     Test(TestFunctionArgs),
+    /// List the functions with their states
+    List(crate::commands::job::ListJobsArgs),
     #[command(subcommand)]
     Module(ModuleCommand),
 }
@@ -96,6 +98,7 @@ pub(crate) struct UpdateFunctionArgs {
 impl FunctionCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            FunctionCommand::List(command) => command.run(Some(JobKind::Function)).await,
             FunctionCommand::Create(command) => command.run().await,
             FunctionCommand::Update(command) => command.run().await,
             FunctionCommand::Test(command) => command.run().await,
@@ -122,7 +125,7 @@ impl CreateFunctionArgs {
             configs.insert(PLACEMENT, Some(kept));
         }
         self.job.create(&client, JobKind::Function, configs).await?;
-        eprintln!("created function {}", self.job.name);
+        message!("created function {}", self.job.name);
         Ok(())
     }
 }
@@ -163,7 +166,7 @@ impl UpdateFunctionArgs {
             changes.insert(DEAD_LETTER_TOPIC, self.dead_letters);
         }
         update(&client, &job, &changes).await?;
-        eprintln!("updated function {}", job.name);
+        message!("updated function {}", job.name);
         Ok(())
     }
 }

@@ -54,7 +54,7 @@ impl TrialTargets {
                         .filter_map(|it| Some((it.name, it.value?)));
                     targets.configs.insert(topic.to_owned(), configs.collect());
                 }
-                Err(error) => eprintln!(
+                Err(error) => message!(
                     "warning: the results are not checked against the configs of topic {}: {}",
                     escaped(topic),
                     escaped(&error.to_string())

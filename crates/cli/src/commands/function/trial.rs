@@ -32,7 +32,7 @@ use crate::commands::produce::json_values;
 use crate::commands::schema::cache::SchemaCache;
 use crate::commands::schema::registry::RegistryUrlArg;
 use crate::connect::ConnectArgs;
-use crate::escape::{escaped, escaped_lines};
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
@@ -94,7 +94,7 @@ struct ProgramOutput;
 
 impl WorkerEvents for ProgramOutput {
     fn printed(&self, output: &[u8]) {
-        eprint!("{}", escaped_lines(&String::from_utf8_lossy(output)));
+        crate::message::print_lines(&String::from_utf8_lossy(output));
     }
 }
 
@@ -136,7 +136,7 @@ impl TestFunctionArgs {
                 trial.failures
             )));
         }
-        eprintln!("{summary}");
+        message!("{summary}");
         Ok(())
     }
 
@@ -267,7 +267,7 @@ impl FunctionTrial {
             Err(reason) => {
                 self.failures += 1;
                 self.output.flush()?;
-                eprintln!("ottla: {place}: {}", escaped(&reason));
+                message!("ottla: {place}: {}", escaped(&reason));
                 Ok(())
             }
         }

@@ -68,7 +68,7 @@ impl DeleteGroupArgs {
             let is_missing = |error: &ClientError| error.code() == Some(ErrorCode::GroupIdNotFound);
             match outcome {
                 Err(error) if self.if_exists && is_missing(&error) => {
-                    eprintln!("group {group} does not exist");
+                    message!("group {group} does not exist");
                     None
                 }
                 outcome => Some(outcome.map(|()| group)),
@@ -79,9 +79,9 @@ impl DeleteGroupArgs {
             if self.json {
                 output.json(&json!({"id": group, "deleted": !self.dry_run}))?;
             } else if self.dry_run {
-                eprintln!("would delete group {group}");
+                message!("would delete group {group}");
             } else {
-                eprintln!("deleted group {group}");
+                message!("deleted group {group}");
             }
             Ok(())
         });

@@ -84,12 +84,12 @@ impl DeleteOffsetsArgs {
                     "deleted": !self.dry_run,
                 }))?;
             } else if self.dry_run {
-                eprintln!(
+                message!(
                     "group {}: would delete the offset of {partition}",
                     self.group
                 );
             } else {
-                eprintln!("group {}: deleted the offset of {partition}", self.group);
+                message!("group {}: deleted the offset of {partition}", self.group);
             }
             Ok(())
         });

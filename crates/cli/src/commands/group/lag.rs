@@ -87,7 +87,7 @@ impl GroupLagArgs {
                 result = self.query(&client) => match result {
                     // A broker that is unavailable for a while is reported and queried again.
                     Ok(()) | Err(CommandError::PartlyFailed) => {}
-                    Err(CommandError::Failed(text)) => eprintln!("ottla: {text}"),
+                    Err(CommandError::Failed(text)) => message!("ottla: {text}"),
                     Err(other) => return Err(other),
                 },
             }
@@ -135,7 +135,7 @@ impl GroupLagArgs {
             .iter()
             .filter(|it| TotalLag::of(&it.positions).is_partial())
         {
-            eprintln!(
+            message!(
                 "the lag of {} is {}",
                 escaped(&group.group),
                 positions::total_text(&group.positions)

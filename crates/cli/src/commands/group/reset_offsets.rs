@@ -112,13 +112,13 @@ impl ResetOffsetsArgs {
         self.print(&plan)?;
         if !self.execute {
             if reset.is_new && !plan.is_empty() {
-                eprintln!(
+                message!(
                     "group {} does not exist, so it would be created{}",
                     escaped(&self.group),
                     self.suggestion(&client).await
                 );
             }
-            eprintln!("nothing was changed: use --execute to commit the new offsets");
+            message!("nothing was changed: use --execute to commit the new offsets");
             return Ok(());
         }
         if plan.is_empty() {
@@ -131,13 +131,13 @@ impl ResetOffsetsArgs {
             Ok(())
         })?;
         if reset.is_new {
-            eprintln!(
+            message!(
                 "group {} did not exist, so it was created{}",
                 escaped(&self.group),
                 self.suggestion(&client).await
             );
         }
-        eprintln!(
+        message!(
             "group {}: {} set",
             escaped(&self.group),
             counted(count, "offset")
@@ -189,7 +189,7 @@ impl ResetOffsetsArgs {
             _ => selection::partitions(client, &self.topic).await?,
         };
         if partitions.is_empty() {
-            eprintln!(
+            message!(
                 "group {} has no committed offsets",
                 escaped(self.from_group.as_ref().unwrap_or(&self.group))
             );
@@ -198,13 +198,13 @@ impl ResetOffsetsArgs {
         if let Ok(Some(OffsetSpec::Timestamp(ms))) = target.lookup_timestamp(now_ms) {
             match target {
                 ResetTarget::Moment(text) => announce("--to", text, ms),
-                _ => eprintln!("--by-duration means {}", describe_timestamp(ms, now_ms)),
+                _ => message!("--by-duration means {}", describe_timestamp(ms, now_ms)),
             }
         }
         let plan = reset.plan(partitions, target, now_ms).await?;
         for step in &plan {
             if let Some(warning) = &step.warning {
-                eprintln!("warning: {}: {warning}", step.partition);
+                message!("warning: {}: {warning}", step.partition);
             }
         }
         Ok(plan)

@@ -92,7 +92,7 @@ fn parse_record(text: &str) -> Result<(i32, Offset), String> {
 pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
     let (client, job) = job.find().await?;
     let job = stop(&client, job).await?;
-    eprintln!(
+    message!(
         "paused job {} with {}",
         job.job.name.clone(),
         pending(job.pending_records())
@@ -138,10 +138,10 @@ pub(super) async fn resume(
         it.status.state != JobState::Paused
     })
     .await?;
-    eprintln!("resumed job {}", job.job.name.clone());
+    message!("resumed job {}", job.job.name.clone());
     job.reason()
         .iter()
-        .for_each(|it| eprintln!("it is waiting: {}", escaped(it)));
+        .for_each(|it| message!("it is waiting: {}", escaped(it)));
     Ok(())
 }
 
@@ -240,7 +240,7 @@ impl SkipRecordArgs {
             .admin()
             .alter_configs(&group, &[alteration(SKIP, None)], false)
             .await?;
-        eprintln!("skipped {what}");
+        message!("skipped {what}");
         Ok(())
     }
 }
@@ -276,7 +276,7 @@ impl DeleteJobArgs {
                 false,
             )
             .await?;
-        eprintln!("deleted job {name}");
+        message!("deleted job {name}");
         Ok(())
     }
 }

@@ -61,7 +61,7 @@ pub(in crate::commands) fn read_text(path: &Path) -> Result<String, CommandError
     let bytes = read_limited(path, 2 * TEXT_BYTES_MAX as u64 + 2).map_err(|it| invalid(&it))?;
     let decoded = decode(&bytes).map_err(|it| invalid(&it))?;
     if decoded.is_guessed {
-        eprintln!(
+        message!(
             "warning: {} is not UTF-8, so it is read as Latin-1",
             path.display()
         );
@@ -97,7 +97,7 @@ impl NewJobArgs {
         prepare(client, (&group, &self.topic), &configs).await?;
         let keeps_position = self.from.is_none() && self.has_position(client, kind, &group).await?;
         if keeps_position {
-            eprintln!(
+            message!(
                 "job {} continues at its stored position; use --from to choose another start",
                 self.name
             );
@@ -237,7 +237,7 @@ async fn prepare(
         .await;
     match created {
         Some(name) if checked.is_err() => _ = admin.delete_topics(&[name]).await,
-        Some(name) => eprintln!("created topic {name}"),
+        Some(name) => message!("created topic {name}"),
         None => {}
     }
     Ok(checked?)

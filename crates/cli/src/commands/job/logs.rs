@@ -28,7 +28,7 @@ pub(super) async fn print(job: JobArgs) -> Result<(), CommandError> {
     });
     output.finish()?;
     if is_empty && result.is_ok() {
-        eprintln!(
+        message!(
             "function {} has printed nothing; a jq program prints with debug or stderr",
             job.name
         );

@@ -16,4 +16,4 @@ mod show;
 
 pub(crate) use retry::RetryCommand;
 pub(crate) use run::{JobArgs, JobCommand};
-pub(crate) use show::{stopped_jobs, warn_of_pending_records};
+pub(crate) use show::{ListJobsArgs, stopped_jobs, warn_of_pending_records};

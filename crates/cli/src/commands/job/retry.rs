@@ -163,7 +163,7 @@ impl CreateRetryArgs {
         }
         if !self.dry_run {
             admin.alter_configs(&group, &naming, false).await?;
-            eprintln!(
+            message!(
                 "the consumers of {} should also subscribe to {again}, and write failed records to {retry}",
                 escaped(&self.group)
             );
@@ -274,7 +274,7 @@ impl CreateRetryArgs {
                 .try_for_each(|it| it.map(drop))?;
         }
         missing.iter().for_each(|it| {
-            eprintln!(
+            message!(
                 "{} topic {}",
                 if self.dry_run {
                     "would create"
@@ -301,10 +301,10 @@ impl CreateRetryArgs {
                     .await?;
             }
             if changed.is_empty() {
-                eprintln!("topic {name} already exists");
+                message!("topic {name} already exists");
             }
             for (key, value) in changed {
-                eprintln!(
+                message!(
                     "{} {key}={} on topic {name}",
                     if self.dry_run { "would set" } else { "set" },
                     escaped(value)

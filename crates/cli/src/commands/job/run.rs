@@ -42,7 +42,7 @@ pub(crate) struct JobArgs {
 impl JobCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
-            JobCommand::List(command) => command.run().await,
+            JobCommand::List(command) => command.run(None).await,
             JobCommand::Describe(command) => command.run().await,
             JobCommand::Pause(job) => change::pause(job).await,
             JobCommand::Resume(job) => change::resume(job).await,

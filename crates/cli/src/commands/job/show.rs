@@ -47,9 +47,10 @@ pub(crate) struct DescribeJobArgs {
 }
 
 impl ListJobsArgs {
-    pub(super) async fn run(self) -> Result<(), CommandError> {
+    /// Without a kind, it lists all jobs.
+    pub(in crate::commands) async fn run(self, kind: Option<JobKind>) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
-        let jobs = describe_all(&client).await?;
+        let jobs = describe_all(&client, kind).await?;
         let (mut output, mut rows, mut reasons) = (Output::new(), Vec::new(), Vec::new());
         let result = report_each(jobs, |job| {
             if self.json {
@@ -71,7 +72,7 @@ impl ListJobsArgs {
         });
         output.table(&["JOB", "STATE", "TARGET", ">PENDING", "NEXT DUE"], &rows)?;
         output.finish()?;
-        reasons.iter().for_each(|it| eprintln!("{it}"));
+        reasons.iter().for_each(|it| message!("{it}"));
         result
     }
 }
@@ -162,18 +163,18 @@ pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
                 .ok()
                 .and_then(|it| it.pending_records());
             if !is_forwarding {
-                eprintln!(
+                message!(
                     "job {name} reads {topic} and has {}; it will wait until that topic exists again",
                     pending(count)
                 );
             } else if count != Some(0) {
-                eprintln!(
+                message!(
                     "{topic} has {} that will not be forwarded to {target}",
                     pending(count)
                 );
             }
         } else if let Some(needed) = job.written_topics().find(|it| topics.contains(it)) {
-            eprintln!(
+            message!(
                 "job {name} writes to {}, and will wait until that topic exists again",
                 escaped(needed)
             );
@@ -183,7 +184,7 @@ pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
 
 /// The jobs that are waiting or paused, as a note for `ottla cluster health`.
 pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>, ClientError> {
-    let jobs = describe_all(client).await?.into_iter().flatten();
+    let jobs = describe_all(client, None).await?.into_iter().flatten();
     let stopped = jobs.filter(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
     let names = Vec::from_iter(stopped.map(|it| it.job.name.clone()));
     let reason = "these jobs are not delivering their records";
@@ -194,9 +195,12 @@ pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>
 
 async fn describe_all(
     client: &Client,
+    kind: Option<JobKind>,
 ) -> Result<Vec<Result<JobDescription, ClientError>>, ClientError> {
     let admin = client.admin();
-    let jobs = futures::stream::iter(admin.jobs().await?).map(|it| admin.describe_job(it));
+    let mut jobs = admin.jobs().await?;
+    jobs.retain(|it| kind.is_none_or(|kind| kind == it.kind));
+    let jobs = futures::stream::iter(jobs).map(|it| admin.describe_job(it));
     Ok(jobs.buffered(JOBS_IN_FLIGHT_MAX).collect().await)
 }
 

@@ -184,7 +184,7 @@ impl AclsTool {
             if pattern == literal {
                 all.push(filter(ResourceType::Cluster, CLUSTER_NAME, literal));
             } else {
-                eprintln!(
+                message!(
                     "warning: as in Kafka, the cluster is left out unless --resource-pattern-type is literal"
                 );
             }

@@ -122,7 +122,7 @@ impl ConsumerTool {
             RecordSource::Partition(_) => Ok(()),
             RecordSource::Group(consumer) => consumer.close().await,
         };
-        eprintln!("Processed a total of {count} messages");
+        message!("Processed a total of {count} messages");
         printed.and(closed.map_err(CommandError::from))
     }
 
@@ -166,7 +166,7 @@ impl ConsumerTool {
                     if error.code() != Some(ErrorCode::UnknownTopicOrPartition) {
                         return Err(error.into());
                     }
-                    eprintln!("ottla: the topic does not exist yet; waiting for it");
+                    message!("ottla: the topic does not exist yet; waiting for it");
                 }
                 GroupSubscription::Topics([topic.clone()].into())
             }

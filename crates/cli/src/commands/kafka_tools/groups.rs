@@ -135,8 +135,9 @@ impl GroupsTool {
         output: &mut Output,
     ) -> Result<(), CommandError> {
         if group.members.is_empty() {
-            eprintln!(
-                "\nConsumer group '{}' has no active members.",
+            message!("");
+            message!(
+                "Consumer group '{}' has no active members.",
                 escaped(&group.id)
             );
         }
@@ -191,7 +192,7 @@ impl GroupsTool {
         if self.execute && !plan.is_empty() {
             report_each(reset.commit(&plan).await?.into_values(), Ok)?;
         } else if !self.execute && !self.dry_run {
-            eprintln!("nothing was changed: use --execute to commit the new offsets");
+            message!("nothing was changed: use --execute to commit the new offsets");
         }
         let rows = plan.iter().map(|it| {
             [

@@ -257,9 +257,9 @@ impl CreateLinkArgs {
                     .filter(|it| !it.is_internal && settings.selects_topic(&it.name))
                     .map(|it| it.name.to_string()),
             );
-            eprintln!("would create link {name}");
+            message!("would create link {name}");
             if source.is_some() {
-                eprintln!(
+                message!(
                     "it selects {}: {}",
                     counted(names.len(), "topic"),
                     escaped(&some_of(&names))
@@ -277,7 +277,7 @@ impl CreateLinkArgs {
         let mut link = LinkHandle::new(client, now, WAIT_MAX, context());
         show_round(&mut link).await?;
         link.wait(|_| Ok(None)).await?;
-        eprintln!(
+        message!(
             "created link {name} with {}; run `ottla link describe {name}` to see its progress",
             counted(link.now.mirrors().count(), "mirror")
         );
@@ -319,7 +319,7 @@ impl AlterLinkArgs {
         if !options.dry_run && !link.now.settings.is_paused {
             show_round(&mut link).await?;
         }
-        eprintln!(
+        message!(
             "{} link {}",
             if options.dry_run {
                 "would change"
@@ -342,7 +342,7 @@ impl DeleteLinkArgs {
         self.confirm
             .ask_on_cluster(&link.client, &format!("delete link {}", link.now.name))?;
         link.alter(&change, false).await?;
-        eprintln!("deleted link {}", link.now.name);
+        message!("deleted link {}", link.now.name);
         Ok(())
     }
 }
@@ -357,7 +357,7 @@ pub(super) async fn set_paused(link: LinkArgs, is_paused: bool) -> Result<(), Co
         false,
     )
     .await?;
-    eprintln!(
+    message!(
         "{} link {}",
         if is_paused { "paused" } else { "resumed" },
         link.now.name

@@ -77,7 +77,7 @@ impl SourceArgs {
                 &mut [&mut |name, value| config.security.set(name, value)],
             )?;
             if !unused.is_empty() {
-                eprintln!(
+                message!(
                     "ottla: {}: a link does not use these settings: {}",
                     path.display(),
                     escaped(&unused.join(", "))
@@ -137,14 +137,14 @@ impl From<OperatorError> for CommandError {
 pub(super) fn failed_with(reasons: &[String], summary: &str) -> CommandError {
     reasons
         .iter()
-        .for_each(|it| eprintln!("ottla: {}", escaped(it)));
+        .for_each(|it| message!("ottla: {}", escaped(it)));
     CommandError::failed(summary)
 }
 
 /// How the steps of a command show their progress, and when the command began.
 pub(super) fn context() -> (Notifier, i64) {
     (
-        Arc::new(|line| eprintln!("{}", escaped(line))),
+        Arc::new(|line| message!("{}", escaped(line))),
         clock::system().now_ms(),
     )
 }

@@ -78,11 +78,11 @@ impl PromoteArgs {
             let mirrors = link.mirrors(&options.topics)?;
             show_lag(&link.now, &mirrors)?;
             check_dry_run(&differences, &options)?;
-            eprintln!("would promote {}", named(&mirrors));
+            message!("would promote {}", named(&mirrors));
             return Ok(());
         }
         let mirrors = Box::pin(link.promote(&options, self.idle)).await?;
-        eprintln!("promoted {}", named(&mirrors));
+        message!("promoted {}", named(&mirrors));
         show_jobs(&link, &mirrors).await;
         Ok(())
     }
@@ -99,30 +99,30 @@ impl FailoverArgs {
         let report = link.now.report.clone().unwrap_or_default();
         describe_offsets(&report)
             .into_iter()
-            .for_each(|it| eprintln!("the offsets of groups are {}", escaped(&it)));
+            .for_each(|it| message!("the offsets of groups are {}", escaped(&it)));
         for difference in report
             .differences
             .iter()
             .filter(|it| it.concerns(&options.topics))
         {
-            eprintln!("warning: {}", escaped(&difference.text));
+            message!("warning: {}", escaped(&difference.text));
         }
         if link
             .now
             .mirrors()
             .any(|it| mirrors.contains(it.0) && it.1.partitions.iter().any(|it| it.lag().is_some()))
         {
-            eprintln!(
+            message!(
                 "warning: the source is still responding, so both clusters may take writes after a failover"
             );
         }
         if mirrors.is_empty() && link.now.settings.is_primary {
-            eprintln!(
+            message!(
                 "warning: this cluster is already the primary, as far as it knows. If the other one has been promoted in the meantime, this one becomes read-only when that one returns, and `ottla link rejoin` then sets aside what is written here from now on"
             );
         }
         if self.change.dry_run {
-            eprintln!("would fail over {}", named(&mirrors));
+            message!("would fail over {}", named(&mirrors));
             return Ok(());
         }
         if !mirrors.is_empty() {
@@ -133,7 +133,7 @@ impl FailoverArgs {
             self.confirm.ask_on_cluster(&link.client, &question)?;
         }
         Box::pin(link.fail_over(&mirrors, &options)).await?;
-        eprintln!("promoted {}", named(&mirrors));
+        message!("promoted {}", named(&mirrors));
         show_jobs(&link, &mirrors).await;
         Ok(())
     }
@@ -147,7 +147,7 @@ pub(super) fn check_dry_run(
     if options.accepts_differences {
         differences
             .iter()
-            .for_each(|it| eprintln!("warning: {}", escaped(it)));
+            .for_each(|it| message!("warning: {}", escaped(it)));
     } else if !differences.is_empty() {
         return Err(failed_with(
             differences,
@@ -162,25 +162,25 @@ pub(super) async fn show_jobs(link: &LinkHandle, topics: &[String]) {
     match Box::pin(link.jobs_of(topics)).await {
         Ok(jobs) => {
             if !jobs.running.is_empty() {
-                eprintln!(
+                message!(
                     "these jobs now run here: {}",
                     escaped(&some_of(&jobs.running))
                 );
             }
             if !jobs.standing_by.is_empty() {
-                eprintln!(
+                message!(
                     "these jobs stand by until the topics that they write to are promoted too: {}",
                     escaped(&some_of(&jobs.standing_by))
                 );
             }
             if !jobs.paused.is_empty() {
-                eprintln!(
+                message!(
                     "these jobs are paused; start each with `ottla job resume` unless it still runs elsewhere: {}",
                     escaped(&some_of(&jobs.paused))
                 );
             }
         }
-        Err(error) => eprintln!(
+        Err(error) => message!(
             "warning: cannot list the jobs, so check them with `ottla job list`: {}",
             escaped(&error.to_string())
         ),

@@ -60,22 +60,22 @@ impl SwitchoverArgs {
             let differences = switchover.differences().await?;
             let mirrors = switchover.link.mirrors(&options.topics)?;
             check_dry_run(&differences, &options)?;
-            eprintln!("would switch over {}", named(&mirrors));
+            message!("would switch over {}", named(&mirrors));
             return Ok(());
         }
         if switchover.link.now.settings.is_primary && switchover.link.now.mirrors().next().is_none()
         {
-            eprintln!(
+            message!(
                 "nothing was changed, because this cluster is already the primary: to swap the roles, run the command against the other cluster"
             );
             return Ok(());
         }
         let (mirrors, pause) = Box::pin(switchover.run()).await.inspect_err(|_| {
             if switchover.has_closed_source() {
-                eprintln!("warning: neither cluster accepts writes now: repeat this command, or run it against the other cluster to go back");
+                message!("warning: neither cluster accepts writes now: repeat this command, or run it against the other cluster to go back");
             }
         })?;
-        eprintln!(
+        message!(
             "switched over {} in {:.1} s",
             named(&mirrors),
             pause.as_secs_f64()
@@ -100,9 +100,9 @@ impl RejoinArgs {
                 .flat_map(|it| &it.differences)
                 .filter(|it| it.concerns(patterns))
             {
-                eprintln!("note: {}", escaped(&difference.text));
+                message!("note: {}", escaped(&difference.text));
             }
-            eprintln!("would set aside records of {}", named(&obstacles));
+            message!("would set aside records of {}", named(&obstacles));
             return Ok(());
         }
         if !obstacles.is_empty() {
@@ -112,7 +112,7 @@ impl RejoinArgs {
             );
             self.confirm.ask_on_cluster(&link.client, &question)?;
         }
-        eprintln!(
+        message!(
             "rejoined {}",
             named(&Box::pin(link.rejoin(patterns)).await?)
         );

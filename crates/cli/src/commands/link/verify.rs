@@ -73,7 +73,7 @@ impl VerifyArgs {
         let (mut output, mut rows, mut differences) = (Output::new(), Vec::new(), Vec::new());
         // The records of a paused link can still be compared.
         if link.now.settings.is_paused {
-            eprintln!("warning: the link is paused, so only the records are compared");
+            message!("warning: the link is paused, so only the records are compared");
         } else {
             differences = link.differences(&options).await?;
         }

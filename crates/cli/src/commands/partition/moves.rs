@@ -78,7 +78,7 @@ impl MoveOptions {
         let count = counted(moves.len(), "partition");
         if self.no_wait {
             reassign(client, moves).await?;
-            eprintln!("started to move {count}; `ottla partition moves` shows what is left");
+            message!("started to move {count}; `ottla partition moves` shows what is left");
             return Ok(());
         }
         let throttle = self.throttle.map(|_| Throttle::of(&client.view(), moves));
@@ -97,11 +97,11 @@ impl MoveOptions {
         };
         let started = Box::pin(unless_interrupted(moving)).await.inspect_err(|_| {
             let option = if throttle.is_some() { " --remove-throttles" } else { "" };
-            eprintln!("moves that have started go on: run `ottla partition wait{option}`, after `ottla partition cancel` if you want to stop them");
+            message!("moves that have started go on: run `ottla partition wait{option}`, after `ottla partition cancel` if you want to stop them");
         })?;
         started?;
         check_replicas(client, moves).await?;
-        eprintln!("moved {count}");
+        message!("moved {count}");
         Ok(())
     }
 }

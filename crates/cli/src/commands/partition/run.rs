@@ -225,7 +225,7 @@ impl ListMovesArgs {
             }
         }
         if moves.is_empty() {
-            eprintln!("no partition is being moved");
+            message!("no partition is being moved");
         }
         output.table(
             &["TOPIC", ">PARTITION", "REPLICAS", "ADDING", "REMOVING"],
@@ -239,10 +239,10 @@ impl WaitForMovesArgs {
     async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
         wait_for_moves(&client, |_| true).await?;
-        eprintln!("no partition is being moved");
+        message!("no partition is being moved");
         if self.remove_throttles {
             throttle::remove_all(&client).await?;
-            eprintln!("the replication throttles were removed");
+            message!("the replication throttles were removed");
         }
         Ok(())
     }
@@ -262,7 +262,7 @@ impl CancelMovesArgs {
                 .map(|it| reassignment(&it, Vec::new())),
         );
         reassign(&client, &moves).await?;
-        eprintln!("canceled {}", counted(moves.len(), "move"));
+        message!("canceled {}", counted(moves.len(), "move"));
         Ok(())
     }
 }
@@ -285,7 +285,7 @@ impl SetLeaderArgs {
             .elect_preferred_leaders_of(&partitions)
             .await?;
         report_each(failures.into_iter().map(Err::<(), _>), |()| Ok(()))?;
-        eprintln!(
+        message!(
             "broker {leader} leads {}",
             counted(partitions.len(), "partition")
         );
@@ -349,7 +349,7 @@ impl SetLogDirArgs {
                 .move_to_log_dir(broker, partition, &self.log_dir)
                 .await?;
         }
-        eprintln!(
+        message!(
             "broker {broker} is moving {}; `ottla cluster log-dirs --partitions` shows where they are",
             counted(partitions.len(), "replica")
         );

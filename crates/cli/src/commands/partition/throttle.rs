@@ -103,7 +103,7 @@ impl Throttle {
                 .await
                 {
                     Ok(altered) => altered?,
-                    Err(_) => eprintln!(
+                    Err(_) => message!(
                         "warning: broker {broker} does not respond, so it may keep its throttle rates; they apply only to topics with throttled replicas"
                     ),
                 }

@@ -92,7 +92,7 @@ impl PerfLoadArgs {
         let is_there = |error: &ClientError| error.code() == Some(ErrorCode::TopicAlreadyExists);
         match result {
             Err(error) if is_there(&error) && self.partitions.is_some() => {
-                eprintln!(
+                message!(
                     "topic {} already exists, so --partitions is ignored",
                     self.topic
                 );

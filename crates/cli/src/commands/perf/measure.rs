@@ -59,7 +59,7 @@ impl PerfStats {
     pub(super) fn print_interval(&mut self, now: Instant) {
         if now.duration_since(self.interval.since) >= PRINT_INTERVAL {
             let at = now.duration_since(self.all.since).as_secs_f64();
-            eprintln!("{at:.0} s: {}", self.interval.text(now));
+            message!("{at:.0} s: {}", self.interval.text(now));
             self.interval = StatsWindow::new(now);
         }
     }

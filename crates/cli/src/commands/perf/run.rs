@@ -17,7 +17,7 @@ pub(crate) enum PerfCommand {
 impl PerfCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         if let Some(warning) = unoptimized_warning() {
-            eprintln!("{warning}.");
+            message!("{warning}.");
         }
         match self {
             PerfCommand::Produce(produce) => produce.run().await,

@@ -43,7 +43,7 @@ impl LoadSampleArgs {
     ) -> Result<BTreeMap<TopicPartition, PartitionLoad>, ClientError> {
         let before = offsets(client, partitions, OffsetSpec::Latest).await?;
         let started = Instant::now();
-        eprintln!(
+        message!(
             "measuring the load for {}",
             format_seconds(self.sample.as_secs_f64())
         );

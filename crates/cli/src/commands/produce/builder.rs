@@ -131,7 +131,7 @@ impl RecordBuilder {
         }
         let subject = format!("{}-value", self.topic);
         if let Ok(Ok(Some(_))) = timeout(LOOKUP_MAX, Box::pin(self.schemas.named(&subject))).await {
-            eprintln!(
+            message!(
                 "hint: the JSON was sent as text, although the subject {subject} has a schema; to use it, add --encode"
             );
         }

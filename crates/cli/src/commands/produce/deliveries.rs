@@ -72,7 +72,7 @@ impl PendingDeliveries {
     /// Results are reported in order: all records before this one were delivered.
     fn failed(&self, error: &ProducerError) -> CommandError {
         if error.to_string().contains("has no schema ID") {
-            eprintln!(
+            message!(
                 "hint: the topic validates schemas; add --encode to encode JSON input with its schema"
             );
         }

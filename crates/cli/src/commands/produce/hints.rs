@@ -17,14 +17,14 @@ impl InputHints {
         if self.lines == 1
             && let Some(hint) = first_line_hint(line)
         {
-            eprintln!("hint: {hint}");
+            message!("hint: {hint}");
         }
     }
 
     pub(super) fn finish(&self) {
         if self.empty_lines > 0 {
             let (empty, all) = (self.empty_lines, counted(self.lines, "record"));
-            eprintln!(
+            message!(
                 "hint: {empty} of {all} had no content because of empty lines; add --skip-empty to leave such lines out"
             );
         }

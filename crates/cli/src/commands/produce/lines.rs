@@ -24,8 +24,10 @@ pub(in crate::commands) struct LineBatch {
     bytes: Vec<u8>,
     /// Where each line ends in `bytes`; the next begins there.
     ends: Vec<usize>,
-    /// If these are JSON values, the line of the input on which each begins.
+    /// If these are JSON values or rows, the line of the input on which each begins.
     pub(in crate::commands) numbers: Vec<u64>,
+    /// If these are rows, the key of each.
+    pub(super) keys: Vec<Option<String>>,
 }
 
 impl LineBatch {
@@ -35,6 +37,10 @@ impl LineBatch {
         starts
             .zip(&self.ends)
             .map(|(start, &end)| &self.bytes[start..end])
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.bytes.len()
     }
 
     pub(super) fn push(&mut self, line: &[u8]) {

@@ -3,7 +3,7 @@
 //! - [`run`]: the command;
 //! - [`encoding`]: conversion of the input to UTF-8;
 //! - [`lines`]: splitting the input into lines, on a thread of its own;
-//! - [`json_values`]: splitting it into JSON values instead;
+//! - [`json_values`]: splitting it into JSON values instead, and [`csv_rows`]: into the rows of a table;
 //! - [`record`]: parsing a line as a key and a value;
 //! - [`builder`]: encoding them, or a record that is given as JSON;
 //! - [`schedule`]: the options that delay records;
@@ -11,6 +11,7 @@
 //! - [`deliveries`]: the results of the records.
 
 mod builder;
+mod csv_rows;
 mod deliveries;
 mod encoding;
 mod hints;

@@ -14,6 +14,7 @@ use ottla_record_formats::{DataFormat, RecordPart};
 use tokio::sync::mpsc;
 
 use super::builder::{BuiltRecord, EncodingArgs, RecordBuilder};
+use super::csv_rows::{self, CsvArgs};
 use super::deliveries::PendingDeliveries;
 use super::encoding::Utf8Reader;
 use super::hints::InputHints;
@@ -33,7 +34,7 @@ use crate::topic_names;
 
 const UNREADABLE: &str = "cannot read the input";
 
-/// Send lines of text, JSON or a file as records
+/// Send lines of text, JSON, CSV or a file as records
 ///
 /// By default, each line of the file, or of standard input, becomes one record. Records without a key are spread over the
 /// partitions, and records with the same key go to the same partition. The command stops at the first record that
@@ -44,7 +45,7 @@ Key and value formats: text, json, schema, int16, int32, int64, float, double, u
 
 Examples:
   echo 'hello' | ottla produce greetings
-  ottla produce orders orders.csv --key-separator , --compression zstd
+  ottla produce orders orders.csv --input csv --key-column id --json-columns total
   printf 'a:1\\nb:NULL\\n' | ottla produce state --key-separator : --null NULL
   ottla produce audit --header source=cli --property linger.ms=50 < audit.log
   echo '{\"amount\": 389.25}' | ottla produce payments --encode --key customer-7
@@ -124,6 +125,9 @@ pub(crate) struct ProduceArgs {
     encoding: EncodingArgs,
 
     #[command(flatten)]
+    csv: CsvArgs,
+
+    #[command(flatten)]
     connect: ConnectArgs,
 
     #[command(flatten)]
@@ -138,6 +142,8 @@ enum InputKind {
     Json,
     /// Each JSON object with a key, a value, headers and a timestamp, as `ottla consume --json` prints it
     Records,
+    /// Each row of a CSV file whose first row names the columns
+    Csv,
     /// The whole input
     File,
 }
@@ -196,6 +202,7 @@ impl ProduceArgs {
             new_timestamps: false,
             schedule: ScheduleArgs::default(),
             encoding: EncodingArgs::default(),
+            csv: CsvArgs::default(),
             registry: RegistryUrlArg::default(),
             key_separator,
             null,
@@ -285,13 +292,26 @@ impl ProduceArgs {
         if self.input == InputKind::Records && self.null.is_some() {
             return usage("--null cannot be used with --input records, whose JSON has null");
         }
+        if self.input != InputKind::Csv && self.csv != CsvArgs::default() {
+            return usage(
+                "--key-column, --value-column, --json-columns and --delimiter can be used only with --input csv",
+            );
+        }
+        let extension = self.file.as_ref().and_then(|it| it.extension());
+        if self.input == InputKind::Lines
+            && extension.is_some_and(|it| it.eq_ignore_ascii_case("csv"))
+        {
+            message!(
+                "hint: each line becomes a record, including the heading; to read the file as a table, add --input csv"
+            );
+        }
         let looks_like_key = |it: &&String| {
             it.len() > 1
                 && it.starts_with(char::is_alphanumeric)
                 && !self.connect.is_for_kafka_tool()
         };
         if let Some(separator) = self.key_separator.as_ref().filter(looks_like_key) {
-            eprintln!(
+            message!(
                 "hint: -k splits each line at \"{}\"; to give all records this key, use --key",
                 escaped(separator)
             );
@@ -336,10 +356,26 @@ impl ProduceArgs {
         let batches = match self.input {
             InputKind::Lines => lines::read(source),
             InputKind::Json | InputKind::Records => json_values::read(source),
+            InputKind::Csv => self.read_csv(source)?,
             InputKind::File if is_verbatim => lines::read_whole(source),
             InputKind::File => lines::read_whole(Utf8Reader::new(source)),
         };
         Ok((batches, self.file.is_none() && io::stdin().is_terminal()))
+    }
+
+    /// A regular file is checked first. Other input is sent row by row, as it arrives.
+    fn read_csv(&self, source: Box<dyn Read + Send>) -> Result<InputBatches, CommandError> {
+        let Some(path) = self.file.as_ref().filter(|it| it.is_file()) else {
+            return Ok(csv_rows::read(source, self.csv.clone(), 1));
+        };
+        let checked = File::open(path).and_then(|it| csv_rows::check(it, &self.csv));
+        checked.map_err(|error| {
+            CommandError::Failed(escaped(&format!(
+                "{}: {error}; nothing was sent",
+                path.display()
+            )))
+        })?;
+        Ok(csv_rows::read(source, self.csv.clone(), usize::MAX))
     }
 
     async fn send_all(
@@ -386,6 +422,13 @@ impl ProduceArgs {
                     .build(line, &format, &mut sender.builder)
                     .await
                     .map_err(on_line)?;
+                if let Some(Some(key)) = batch.keys.get(index) {
+                    let key = format.unless_null(key.as_bytes());
+                    record.key = sender
+                        .builder
+                        .encode(RecordPart::Key, key)
+                        .map_err(on_line)?;
+                }
                 if let Some(key) = &fixed_key {
                     record.key = key.as_deref().map(Into::into);
                 }
@@ -398,7 +441,7 @@ impl ProduceArgs {
                 sender.has_sent_json |= record.value.is_some_and(|it| it.starts_with(b"{"));
                 sender.hints.iter_mut().for_each(|it| it.look_at(line));
                 if let Some(note) = sender.creation_note.take() {
-                    eprintln!("{note}");
+                    message!("{note}");
                 }
             }
         }
@@ -416,7 +459,14 @@ impl ProduceArgs {
         let (key, value) = format.split(line).map_err(|it| it.to_string())?;
         let (key, value) = (
             builder.encode(RecordPart::Key, key)?,
-            builder.encode(RecordPart::Value, value)?,
+            builder
+                .encode(RecordPart::Value, value)
+                .map_err(|why| match self.input {
+                    InputKind::Csv if self.csv.value_column.is_none() => format!(
+                        "{why} (cells are strings, unless --json-columns names their column)"
+                    ),
+                    _ => why,
+                })?,
         );
         Ok(BuiltRecord {
             key,

@@ -63,7 +63,7 @@ impl SetProfileArgs {
         };
         profiles.set(&self.name, &new)?;
         profiles.save()?;
-        eprintln!("saved profile {}", self.name);
+        message!("saved profile {}", self.name);
         Ok(())
     }
 }
@@ -81,7 +81,7 @@ impl UseProfileArgs {
         let mut profiles = Profiles::open()?;
         profiles.set_current(&self.name)?;
         profiles.save()?;
-        eprintln!("profile {} is now the default", self.name);
+        message!("profile {} is now the default", self.name);
         Ok(())
     }
 }
@@ -103,7 +103,7 @@ impl RemoveProfileArgs {
         profiles.remove(&self.name)?;
         self.confirm.ask(&format!("remove profile {}", self.name))?;
         profiles.save()?;
-        eprintln!("removed profile {}", self.name);
+        message!("removed profile {}", self.name);
         Ok(())
     }
 }

@@ -81,7 +81,7 @@ impl DeleteQuotaArgs {
             "deleted"
         };
         for (key, value) in quotas {
-            eprintln!("{shown}: {done} {key} {}", format_quantity(value));
+            message!("{shown}: {done} {key} {}", format_quantity(value));
         }
         Ok(())
     }

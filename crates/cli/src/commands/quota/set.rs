@@ -78,7 +78,7 @@ impl SetQuotaArgs {
         let done = if self.dry_run { "would be" } else { "is" };
         for QuotaChange { key, value } in changes {
             let was = before.values.get(&key).copied().map(format_quantity);
-            eprintln!(
+            message!(
                 "{}: {key} {done} {} (before: {})",
                 escaped(&entity.to_string()),
                 format_quantity(value.unwrap_or_default()),

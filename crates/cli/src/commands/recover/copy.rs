@@ -61,7 +61,7 @@ impl CopyArgs {
             config.data_dir.display(),
         );
         if copy.meta().cluster_id == *new && copy.is_copy() {
-            eprintln!(
+            message!(
                 "{}",
                 escaped(&format!("{path} already belongs to cluster {new}"))
             );
@@ -80,7 +80,7 @@ impl CopyArgs {
             self.confirm
                 .ask(&escaped(&format!("move {path} to cluster {new}")))?;
             copy.separate(new).map_err(CommandError::failed)?;
-            eprintln!("done; start the copy with ottla.peer.seeds set to the other copies");
+            message!("done; start the copy with ottla.peer.seeds set to the other copies");
         }
         Ok(())
     }

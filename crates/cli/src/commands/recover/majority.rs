@@ -61,7 +61,7 @@ impl MajorityArgs {
             let response = recover_majority(&config, lost.clone(), applies).await;
             response.map_err(|reason| CommandError::Failed(escaped(&reason)))
         };
-        eprintln!("comparing the logs of the surviving brokers");
+        message!("comparing the logs of the surviving brokers");
         let mut plan = ask(false).await?;
         let mut output = Output::new();
         let is_complete = plan.is_recorded
@@ -73,10 +73,10 @@ impl MajorityArgs {
         } else if !self.dry_run {
             lines(&plan, &lost)
                 .iter()
-                .for_each(|line| eprintln!("{line}"));
+                .for_each(|line| message!("{line}"));
         }
         if is_complete {
-            eprintln!("the recovery is already complete");
+            message!("the recovery is already complete");
         } else if !self.dry_run {
             let what = format!(
                 "declare {} of cluster {} permanently lost",
@@ -84,14 +84,14 @@ impl MajorityArgs {
                 plan.cluster_id
             );
             self.confirm.ask(&escaped(&what))?;
-            eprintln!("recovering; this takes up to two minutes");
+            message!("recovering; this takes up to two minutes");
             plan = ask(true).await?;
             let offline = plan
                 .partitions
                 .iter()
                 .filter(|it| plan::stays_offline(it))
                 .count();
-            eprintln!(
+            message!(
                 "recovered {}; {offline} left offline. Next, start {} with empty disks. Until they have caught up, \
                  new records are acknowledged by fewer disks than usual",
                 counted(plan.partitions.len() - offline, "partition"),

@@ -91,7 +91,7 @@ impl PartitionArgs {
         // The offsets may be in a partition that has no leader either.
         let found = timeout(GROUPS_TIMEOUT, groups::beyond_end(&client, &plans)).await;
         for line in groups::lines(found.ok().and_then(Result::ok).as_deref()) {
-            eprintln!("{line}");
+            message!("{line}");
         }
         if self.dry_run {
             return Ok(());
@@ -119,7 +119,7 @@ impl PartitionArgs {
             Err(error) => Err(error),
         });
         report_each(outcomes, |((topic, partition), what)| {
-            eprintln!("{}-{partition} {what}", escaped(&topic));
+            message!("{}-{partition} {what}", escaped(&topic));
             Ok(())
         })?;
         if names.len() < plans.len() {

@@ -32,7 +32,7 @@ pub(super) fn select(manifest: &mut BackupManifest) {
         configs.insert(PAUSED.to_owned(), "true".to_owned());
         let source = job_source(configs);
         if let Some(topic) = source.filter(|_| !groups.contains(id)) {
-            eprintln!(
+            message!(
                 "ottla: job {} is not restored, because its topic {} is not in the backup",
                 escaped(&id[ID_PREFIX.len()..]),
                 escaped(topic)

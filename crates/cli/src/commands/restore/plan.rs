@@ -23,6 +23,7 @@ use crate::commands::backup::manifest::BackupManifest;
 use crate::commands::backup::permissions::{NeededResource, denied};
 use crate::failure::CommandError;
 use crate::findings::some_of;
+use crate::own_tenants::own_tenants;
 
 pub(super) struct RestorePlan {
     pub(super) manifest: BackupManifest,
@@ -55,7 +56,10 @@ impl RestorePlan {
         rejections.extend(jobs::check(client, manifest).await);
         let acls = client.admin().describe_acls().await.err();
         if acls.as_ref().and_then(|it| it.code()) != Some(ErrorCode::SecurityDisabled) {
-            let missing = denied(client, self.permissions(&manifest.jobs())).await;
+            let (jobs, is_admin) = (manifest.jobs(), !own_tenants(client).await.is_empty());
+            let mut needed = self.permissions(&jobs);
+            needed.retain(|it| !is_admin || !matches!(it.1, NeededResource::Cluster));
+            let missing = denied(client, needed).await;
             if !missing.is_empty() {
                 rejections.push(format!("permission denied: you need {}", some_of(&missing)));
             }

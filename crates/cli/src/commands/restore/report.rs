@@ -71,16 +71,16 @@ pub(super) fn warnings(plan: &RestorePlan) {
         ),
     ] {
         if !names.is_empty() {
-            eprintln!("ottla: {what}: {}", escaped(&some_of(names)));
+            message!("ottla: {what}: {}", escaped(&some_of(names)));
         }
     }
     if plan.contents.header_names_not_utf8 > 0 {
         let names = counted(plan.contents.header_names_not_utf8, "header name");
-        eprintln!("ottla: invalid UTF-8 bytes are replaced with U+FFFD in {names}");
+        message!("ottla: invalid UTF-8 bytes are replaced with U+FFFD in {names}");
     }
     if plan.progress.records_deleted > 0 {
         let records = counted(plan.progress.records_deleted, "record");
-        eprintln!(
+        message!(
             "ottla: the cluster has deleted {records} that an earlier run restored; to restore a topic again \
              under a new name, use --topic with --as"
         );
@@ -99,10 +99,10 @@ pub(super) fn warnings(plan: &RestorePlan) {
         ),
     ] {
         if !topics.is_empty() {
-            eprintln!("ottla: {what}:");
+            message!("ottla: {what}:");
         }
         for topic in listed(&topics) {
-            eprintln!("  {}", escaped(&topic));
+            message!("  {}", escaped(&topic));
         }
     }
 }
@@ -121,7 +121,7 @@ pub(super) fn result(
         } else {
             "restored"
         };
-        eprintln!(
+        message!(
             "{done} {}, {}",
             plan.manifest.summary(),
             counted(records, "record")

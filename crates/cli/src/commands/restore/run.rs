@@ -25,6 +25,7 @@ use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::interruption::unless_interrupted;
+use crate::own_tenants::own_tenants;
 use crate::properties;
 
 /// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
@@ -108,7 +109,7 @@ impl RestoreArgs {
         let client = self.connect.client_without_settings().await?;
         let plan = Box::pin(self.plan(&client, source, url.as_deref())).await?;
         if plan.manifest.schemas.is_none() && !self.skip.contains(&BackupPart::Schemas) {
-            eprintln!(
+            message!(
                 "ottla: schemas are not in the backup: if the records need any, run `ottla \
                  schema import` before clients register new ones"
             );
@@ -187,6 +188,12 @@ impl RestoreArgs {
             let new_name = self.new_name.as_deref();
             *all = schemas::of_topics(all, &self.topic, new_name, &contents.schema_ids);
         }
+        // The admin of a tenant restores into a cluster that is in use, and cannot change the tenant itself.
+        let own_tenants = own_tenants(client).await;
+        manifest
+            .tenants
+            .retain(|name, _| !own_tenants.contains(name));
+        let is_partial = is_partial || !own_tenants.is_empty();
         let (mut rejections, mut import) = (Vec::new(), None);
         if let Some(wanted) = manifest.schemas.as_deref().filter(|it| !it.is_empty()) {
             match Box::pin(SchemaImport::check(
@@ -238,7 +245,7 @@ impl RestoreArgs {
             return Ok(BTreeMap::new());
         };
         let lines = properties::read_file(path)?;
-        let warn = |text: &str| eprintln!("warning: {}: {text}", path.display());
+        let warn = |text: &str| message!("warning: {}: {text}", path.display());
         if std::fs::read(path).is_ok_and(|bytes| bytes.contains(&b'\\')) {
             warn(
                 "a backslash begins an escape sequence in this file; write \\\\ for a backslash in a password",
@@ -292,7 +299,7 @@ impl RestoreArgs {
                 .count()
                 > 0
             {
-                eprintln!(
+                message!(
                     "ottla: topic {name} is restored without its job, so it does not forward its records"
                 );
             }

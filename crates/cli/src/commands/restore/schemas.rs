@@ -34,7 +34,7 @@ impl SchemaImport {
     ) -> Result<SchemaImport, String> {
         let registry = find(client, brokers, url).await?;
         let topic = if only_adds {
-            SchemasTopic::read(&missing_from(&export(&registry).await?, schemas))?
+            SchemasTopic::read(&missing_from(&export(client, &registry).await?, schemas))?
         } else {
             SchemasTopic::read(schemas)?
         };

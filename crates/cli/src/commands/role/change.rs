@@ -154,7 +154,7 @@ impl MembersArgs {
                 (true, true) => texts[1],
                 (true, false) => texts[2],
             };
-            eprintln!(
+            message!(
                 "{}: {} {text}",
                 escaped(&self.role),
                 escaped(&changed.member)

@@ -85,7 +85,7 @@ impl DeleteSchemaArgs {
         } else {
             registry.call(Method::DELETE, &path, None).await?;
         }
-        eprintln!("{how}deleted {what}");
+        message!("{how}deleted {what}");
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! `ottla schema import`. All parts are tried before the first one is imported.
 
-use std::io::{self, IsTerminal, Read};
+use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -63,7 +63,7 @@ impl ImportSchemasArgs {
             CommandError::Usage(format!("{}: {}", self.file.display(), escaped(&why)))
         })?;
         for what in topic.ignored() {
-            eprintln!(
+            message!(
                 "ottla: skipped during import (not supported): {}",
                 escaped(what)
             );
@@ -71,13 +71,14 @@ impl ImportSchemasArgs {
         let unparsable = topic.unparsable_versions();
         for it in &unparsable {
             let (subject, reason) = (escaped(it.subject.as_str()), escaped(&it.reason));
-            eprintln!(
+            message!(
                 "ottla: warning: version {} of {subject} (ID {}) cannot be parsed: {reason}",
-                it.version, it.id
+                it.version,
+                it.id
             );
         }
         if !unparsable.is_empty() {
-            eprintln!(
+            message!(
                 "ottla: clients can fetch and look up these schemas, but full validation rejects their records, and a new version \
                  cannot be compared with them"
             );
@@ -93,7 +94,7 @@ impl ImportSchemasArgs {
         let mut counts = send(&registry, &parts, true).await?;
         if !self.dry_run {
             counts = send(&registry, &parts, false).await.inspect_err(|_| {
-                eprintln!(
+                message!(
                     "ottla: the import may be incomplete: run the same command again to import the rest"
                 );
             })?;
@@ -180,7 +181,11 @@ pub(in crate::commands) async fn send(
         if is_watched {
             let verb = if is_dry_run { "checked" } else { "imported" };
             let end = if number == parts.len() { "\n" } else { "" };
-            eprint!("\r{verb} part {number} of {}{end}", parts.len());
+            let _ = write!(
+                io::stderr(),
+                "\r{verb} part {number} of {}{end}",
+                parts.len()
+            );
         }
     }
     Ok(all)

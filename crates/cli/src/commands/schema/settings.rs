@@ -79,7 +79,7 @@ impl RegistrySettingArgs {
         if let Some(subject) = self.subject.as_ref().filter(|it| !it.ends_with(':'))
             && matches!(registry.has_subject(subject).await, Ok(false))
         {
-            eprintln!("note: subject {} has no schemas", escaped(subject));
+            message!("note: subject {} has no schemas", escaped(subject));
         }
         let path = self.subject.map_or(directory.to_owned(), |it| {
             format!("{directory}/{}", segment(&it))

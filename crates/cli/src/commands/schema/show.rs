@@ -226,7 +226,7 @@ impl DiffSchemasArgs {
         } else {
             "differences"
         };
-        eprintln!(
+        message!(
             "{verb} between version {} (-) and {new_name} (+)",
             old["version"]
         );

@@ -50,8 +50,8 @@ impl KubernetesRackArgs {
         })?;
         let rack = described["metadata"]["labels"][&self.label].as_str();
         match rack {
-            Some(rack) => eprintln!("the rack is {}", escaped(rack)),
-            None => eprintln!("the broker has no rack, because node {node} has no label {label}"),
+            Some(rack) => message!("the rack is {}", escaped(rack)),
+            None => message!("the broker has no rack, because node {node} has no label {label}"),
         }
         std::fs::write(&self.file, rack.unwrap_or_default())
             .map_err(|error| CommandError::Failed(format!("{}: {error}", self.file.display())))

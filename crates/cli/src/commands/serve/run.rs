@@ -94,14 +94,14 @@ impl ServeArgs {
         let (print_config, log_format) = (self.print_config, self.log_format);
         let built = self.settings.build()?;
         if print_config || self.check {
-            built.notes.iter().for_each(|note| eprintln!("{note}"));
+            built.notes.iter().for_each(|note| message!("{note}"));
             let warnings = built.warnings.iter();
-            warnings.for_each(|warning| eprintln!("warning: {warning}"));
+            warnings.for_each(|warning| message!("warning: {warning}"));
         }
         if self.check {
             InitialDefinitions::read(&built.config)?;
             Node::check_keys(&built.config).map_err(CommandError::failed)?;
-            eprintln!("the settings are valid");
+            message!("the settings are valid");
             return Ok(());
         }
         if print_config {

@@ -45,7 +45,7 @@ impl AdoptArgs {
             wait_until_owner_is_gone(&session, &store).await?;
         }
         if is_owner {
-            eprintln!("the cluster already owns the object store; nothing was changed");
+            message!("the cluster already owns the object store; nothing was changed");
             return Ok(());
         }
         let plan = make_plan(&session, store).await?;
@@ -65,7 +65,7 @@ impl AdoptArgs {
             )),
             other => other,
         })?;
-        eprintln!("the cluster has adopted the object store and writes to it again");
+        message!("the cluster has adopted the object store and writes to it again");
         Ok(())
     }
 }
@@ -99,7 +99,7 @@ async fn wait_until_owner_is_gone(
     if first.owner_alive_ms == 0 {
         return Ok(());
     }
-    eprintln!(
+    message!(
         "waiting {} s to make sure that no other cluster is writing to the object store",
         first.owner_alive_ms.div_ceil(1000)
     );

@@ -45,11 +45,11 @@ impl PauseArgs {
             wait_until_idle(&session, node).await?;
         }
         for node in &session.fenced {
-            eprintln!(
+            message!(
                 "broker {node} is out of service; make sure that it is stopped before you copy the store"
             );
         }
-        eprintln!("the object store is paused; `ottla store adopt` resumes it");
+        message!("the object store is paused; `ottla store adopt` resumes it");
         Ok(())
     }
 }
@@ -66,7 +66,7 @@ async fn wait_until_idle(session: &StoreSession<'_>, node: NodeId) -> Result<(),
         if report.is_none_or(|report| report.is_paused && !report.is_writing) {
             break;
         } else if polls.is_multiple_of(POLLS_BETWEEN_MESSAGES) {
-            eprintln!("waiting for broker {node} to finish its uploads");
+            message!("waiting for broker {node} to finish its uploads");
         }
         sleep(POLL_INTERVAL).await;
     }

@@ -40,7 +40,7 @@ impl PruneArgs {
         let session = self.store.connect().await?;
         let targets = find_targets(&session).await?;
         if targets.is_empty() {
-            eprintln!("the object store has no unexplained objects; nothing was changed");
+            message!("the object store has no unexplained objects; nothing was changed");
             return Ok(());
         }
         let rows: Vec<_> = targets.iter().map(PruneTarget::row).collect();
@@ -79,7 +79,7 @@ impl PruneArgs {
             }
         }
         drop(countdown);
-        eprintln!("deleted {}", counted(deleted, "object"));
+        message!("deleted {}", counted(deleted, "object"));
         Ok(())
     }
 }
@@ -94,7 +94,7 @@ async fn find_targets(session: &StoreSession<'_>) -> Result<Vec<PruneTarget>, Co
             Some(session.brokers[0])
         };
         let Some(broker) = broker else {
-            eprintln!(
+            message!(
                 "skipping {}, because it has no leader",
                 escaped(&partition_name(&directory))
             );

@@ -73,7 +73,7 @@ impl RestoreTopicArgs {
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
         if plan.was_restored_before {
-            eprintln!("topic {name} has already been restored; nothing was changed");
+            message!("topic {name} has already been restored; nothing was changed");
             return Ok(());
         }
         print_plan(&plan_lines(&self.topic, &plan))?;
@@ -92,7 +92,7 @@ impl RestoreTopicArgs {
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
         wait_for_leaders(&session, &request.name, restored.partitions.len()).await?;
-        eprintln!("restored topic {name}");
+        message!("restored topic {name}");
         Ok(())
     }
 }

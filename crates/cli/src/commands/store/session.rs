@@ -95,7 +95,7 @@ impl StoreSession<'_> {
     /// Asks for confirmation. Returns `false` in a dry run. `what` is the action: "pause the object store".
     pub(super) fn proceeds(&self, what: &str) -> Result<bool, CommandError> {
         if self.args.dry_run {
-            eprintln!("would {}", escaped(what));
+            message!("would {}", escaped(what));
             return Ok(false);
         }
         self.args.confirm.ask_on_cluster(&self.client, what)?;

@@ -1,5 +1,7 @@
 //! `ottla tenant create`, `alter`, `suspend`, `resume` and `delete`.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use ottla_client::Client;
 use ottla_client::admin::TenantConfigs;
@@ -137,7 +139,7 @@ impl TenantArgs {
             .admin()
             .alter_tenant(&self.name, (&before, &after), false)
             .await?;
-        eprintln!(
+        message!(
             "{} {}",
             if is_suspended { "suspended" } else { "resumed" },
             self.title()
@@ -161,20 +163,20 @@ impl TenantArgs {
             taken = adopted(client, &self.name, before, after).await;
         }
         for line in &taken {
-            eprintln!(
+            message!(
                 "{} would own these existing {}",
                 self.title(),
                 escaped(line)
             );
         }
         if dry_run {
-            eprintln!("would {verb} {}", self.title());
+            message!("would {verb} {}", self.title());
             return Ok(());
         } else if !taken.is_empty() {
             confirm.ask_on_cluster(client, &format!("{verb} {}", self.title()))?;
         }
         admin.alter_tenant(&self.name, change, false).await?;
-        eprintln!(
+        message!(
             "{} {}",
             if before.is_empty() {
                 "created"
@@ -183,15 +185,30 @@ impl TenantArgs {
             },
             self.title()
         );
-        // Only an operator of the cluster can read the warnings of the whole cluster, which include its capacity.
-        let status = match admin.tenant_status("").await {
-            Ok(status) => status,
-            Err(_) => admin.tenant_status(&self.name).await.unwrap_or_default(),
-        };
-        for warning in status.warnings {
-            eprintln!("warning: {}", escaped(&warning));
-        }
+        print_warnings(client, [&self.name]).await;
         Ok(())
+    }
+}
+
+/// Prints what needs attention after these tenants have changed.
+pub(in crate::commands) async fn print_warnings(
+    client: &Client,
+    tenants: impl IntoIterator<Item = &String>,
+) {
+    let mut warnings = BTreeSet::new();
+    // Only an operator can read the warnings of the whole cluster, which include its capacity but may be cut short.
+    for name in Vec::from_iter(tenants.into_iter().map(String::as_str).chain([""])) {
+        warnings.extend(
+            client
+                .admin()
+                .tenant_status(name)
+                .await
+                .unwrap_or_default()
+                .warnings,
+        );
+    }
+    for warning in warnings {
+        message!("warning: {}", escaped(&warning));
     }
 }
 
@@ -226,7 +243,7 @@ impl AlterTenantArgs {
             .changed(before.clone())
             .map_err(|why| CommandError::Usage(escaped(&why)))?;
         if after == before {
-            eprintln!(
+            message!(
                 "no changes: {} already has these settings",
                 self.tenant.title()
             );
@@ -271,7 +288,7 @@ impl DeleteTenantArgs {
             .delete_tenant(name, self.keep_resources, true)
             .await?;
         if self.dry_run {
-            eprintln!("would delete {title}");
+            message!("would delete {title}");
             return Ok(());
         }
         self.confirm
@@ -280,7 +297,7 @@ impl DeleteTenantArgs {
             .admin()
             .delete_tenant(name, self.keep_resources, false)
             .await?;
-        eprintln!("deleted {title}");
+        message!("deleted {title}");
         Ok(())
     }
 }

@@ -12,4 +12,5 @@ pub(super) mod options;
 mod run;
 mod show;
 
+pub(in crate::commands) use define::print_warnings;
 pub(crate) use run::TenantCommand;

@@ -4,7 +4,7 @@ use clap::Args;
 use ottla_client::admin::TenantConfigs;
 use ottla_protocol::extensions::tenants::{
     ADMINS, LIST_SEPARATOR, MEMBERS, POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE,
-    POLICY_PATTERN, PREFIXES, TenantLimit, list_items,
+    POLICY_PATTERN, PREFIXES, TenantLimit, list_items, with_unit,
 };
 
 use crate::principals::parse_principal;
@@ -253,6 +253,20 @@ impl TenantOption {
         }
     }
 
+    /// The same, with units in the rules.
+    pub(super) fn shown_values(self, configs: &TenantConfigs) -> Vec<String> {
+        let values = self.values(configs).into_iter();
+        values
+            .map(|it| {
+                if self.kind == OptionKind::Rules {
+                    with_unit(&it)
+                } else {
+                    it
+                }
+            })
+            .collect()
+    }
+
     fn identity(self, item: &str) -> &str {
         item.split_once('=')
             .filter(|_| self.kind == OptionKind::Rules)
@@ -295,6 +309,24 @@ impl TenantOption {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rule_is_shown_in_a_form_that_means_the_same() {
+        let option = TenantOption::named("require").unwrap();
+        for text in [
+            "retention.ms<=30d",
+            "segment.ms>=90m",
+            "segment.ms=1500",
+            "retention.bytes<=5G",
+            "max.message.bytes<=1000",
+            "retention.ms=-1",
+            "partitions<=1024",
+        ] {
+            let mut configs = TenantConfigs::new();
+            option.add(text, &mut configs).unwrap();
+            assert_eq!(option.shown_values(&configs), [text]);
+        }
+    }
 
     #[test]
     fn options_become_configs_and_come_back() {

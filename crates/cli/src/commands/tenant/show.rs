@@ -111,7 +111,7 @@ impl DescribeTenantArgs {
         let options = TenantOption::all().filter(|it| !it.is_limit());
         let options = options.flat_map(|option| {
             option
-                .values(&tenant.configs)
+                .shown_values(&tenant.configs)
                 .into_iter()
                 .map(move |it| (option.name, it))
         });

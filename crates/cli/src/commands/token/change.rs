@@ -103,7 +103,7 @@ impl TokensArgs {
         let mut missing = 0;
         for id in &self.ids {
             let Some(token) = known.iter().find(|token| token.id == *id) else {
-                eprintln!(
+                message!(
                     "ottla: token {} does not exist, or you do not have permission to describe it",
                     escaped(id)
                 );
@@ -130,10 +130,10 @@ impl TokensArgs {
             let id = escaped(id);
             match expires_ms.map(format_timestamp) {
                 Some(time) if self.dry_run => {
-                    eprintln!("would {verb} token {id}, which expires at {time}");
+                    message!("would {verb} token {id}, which expires at {time}");
                 }
-                Some(time) => eprintln!("token {id} now expires at {time}"),
-                None => eprintln!("deleted token {id}"),
+                Some(time) => message!("token {id} now expires at {time}"),
+                None => message!("deleted token {id}"),
             }
             Ok(())
         });

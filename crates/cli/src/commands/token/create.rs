@@ -67,7 +67,7 @@ impl CreateTokenArgs {
                 output.json(&json!({"owner": owner, "dry_run": true}))?
             } else {
                 let owner = owner.map_or("you".to_owned(), |owner| escaped(&owner));
-                eprintln!("would create a token for {owner}");
+                message!("would create a token for {owner}");
             }
             return Ok(output.finish()?);
         }
@@ -85,7 +85,7 @@ impl CreateTokenArgs {
                 "dry_run": false,
             }))?;
         } else {
-            eprintln!(
+            message!(
                 "created token {} for {}: it expires at {}, and can be renewed until {}",
                 escaped(&token.id),
                 escaped(&token.owner.to_string()),

@@ -92,7 +92,7 @@ impl AlterTopicArgs {
         let moves = with_replication_factor(&topics, &self.names, &cluster.brokers, factor)
             .map_err(CommandError::Failed)?;
         if moves.is_empty() {
-            eprintln!("every partition already has {}", counted(factor, "replica"));
+            message!("every partition already has {}", counted(factor, "replica"));
             return Ok(());
         }
         MoveOptions::print(&moves, self.json)?;
@@ -106,7 +106,7 @@ impl AlterTopicArgs {
             .flat_map(|it| &it.partitions)
             .any(|it| it.replicas.len() > factor)
         {
-            eprintln!(
+            message!(
                 "producers with acks=all fail if min.insync.replicas cannot be met with {}",
                 counted(factor, "replica")
             );
@@ -141,9 +141,9 @@ impl AlterTopicArgs {
                     json!({"name": name, "partitions": total, "validate_only": self.validate_only});
                 output.json(&object)?;
             } else if self.validate_only {
-                eprintln!("topic {name} would have {}", counted(total, "partition"));
+                message!("topic {name} would have {}", counted(total, "partition"));
             } else {
-                eprintln!("topic {name} now has {}", counted(total, "partition"));
+                message!("topic {name} now has {}", counted(total, "partition"));
             }
             Ok(())
         })?;

@@ -91,7 +91,7 @@ impl CloneTopicArgs {
         if self.json {
             output.json(&json!({"name": name, "source": source, "end_offsets": ends, "dry_run": self.dry_run}))?;
         } else {
-            eprintln!(
+            message!(
                 "{} topic {source} as {name}",
                 if self.dry_run {
                     "would clone"

@@ -93,7 +93,7 @@ impl CreateTopicArgs {
                         if self.if_not_exists
                             && error.code() == Some(ErrorCode::TopicAlreadyExists) =>
                     {
-                        eprintln!("topic {name} already exists");
+                        message!("topic {name} already exists");
                         None
                     }
                     outcome => Some(outcome),
@@ -135,7 +135,7 @@ impl CreateTopicArgs {
         }
         let count =
             |count: Option<i32>| count.map_or("unknown".to_owned(), |count| count.to_string());
-        eprintln!(
+        message!(
             "{} topic {} (partitions: {}, replication factor: {})",
             if self.validate_only {
                 "would create"

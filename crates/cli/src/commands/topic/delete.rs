@@ -76,7 +76,7 @@ impl DeleteTopicArgs {
                     if self.if_exists
                         && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
                 {
-                    eprintln!("topic {name} does not exist");
+                    message!("topic {name} does not exist");
                     None
                 }
                 outcome => Some(outcome.map(|()| name)),
@@ -85,9 +85,9 @@ impl DeleteTopicArgs {
             if self.json {
                 output.json(&json!({"name": name, "deleted": !self.dry_run}))?;
             } else if self.dry_run {
-                eprintln!("would delete topic {name}");
+                message!("would delete topic {name}");
             } else {
-                eprintln!("deleted topic {name}");
+                message!("deleted topic {name}");
             }
             Ok(())
         })?;
@@ -99,7 +99,7 @@ impl DeleteTopicArgs {
         let mut has_internal = false;
         for name in &self.names {
             if let Some(contents) = internal_topic_contents(name) {
-                eprintln!("{name} is an internal topic, and deleting it deletes {contents}");
+                message!("{name} is an internal topic, and deleting it deletes {contents}");
                 has_internal = true;
             }
         }

@@ -6,7 +6,7 @@ use clap::Args;
 use ottla_client::Client;
 use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
@@ -57,15 +57,13 @@ impl GrowTopicArgs {
                 "topic {name} is still {status}: try again when `ottla topic describe {name}` no longer shows that"
             )));
         }
-        admin.request_growth(name, Some(total)).await?;
-        if let Some(reason) = self.await_start(&client, total).await? {
-            admin.request_growth(name, None).await?;
+        if let Some(reason) = admin.double_topic(name, total, START_TIMEOUT).await? {
             return Err(CommandError::Failed(format!(
                 "topic {name} cannot grow, because {reason}"
             )));
         }
         if !self.json {
-            eprintln!("topic {name} now has {}", counted(total, "partition"));
+            message!("topic {name} now has {}", counted(total, "partition"));
         }
         if self.wait {
             self.await_release(&client).await?;
@@ -83,32 +81,6 @@ impl GrowTopicArgs {
         Ok(status.filter(|it| it.state == GrowthState::Holding))
     }
 
-    /// Returns the reason if the doubling does not begin.
-    async fn await_start(
-        &self,
-        client: &Client,
-        total: usize,
-    ) -> Result<Option<String>, CommandError> {
-        let (admin, deadline) = (client.admin(), Instant::now() + START_TIMEOUT);
-        loop {
-            sleep(POLL_INTERVAL).await;
-            let status = admin.growth_status(&self.name).await?;
-            if admin.describe_topic(&self.name).await?.partitions.len() >= total {
-                return Ok(None);
-            }
-            let status = status
-                .filter(|it| it.requested_partitions == Some(total))
-                .unwrap_or_default();
-            if status.state == GrowthState::Blocked || Instant::now() >= deadline {
-                let silence = || {
-                    "the controller has not responded: check the cluster with `ottla doctor`"
-                        .to_owned()
-                };
-                return Ok(Some(status.explanation().unwrap_or_else(silence)));
-            }
-        }
-    }
-
     async fn await_release(&self, client: &Client) -> Result<(), CommandError> {
         let mut shown = None;
         loop {
@@ -118,12 +90,12 @@ impl GrowTopicArgs {
                 break;
             };
             if status.reason.is_some() && shown.as_ref() != Some(&status) {
-                eprintln!("{status}");
+                message!("{status}");
                 shown = Some(status);
             }
         }
         if !self.json {
-            eprintln!("consumers can read all partitions of topic {}", self.name);
+            message!("consumers can read all partitions of topic {}", self.name);
         }
         Ok(())
     }

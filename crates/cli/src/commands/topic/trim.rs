@@ -70,11 +70,11 @@ impl TrimTopicArgs {
         let records: i64 = plan.values().map(|(old, new)| new.0 - old.0).sum();
         let what = format!("up to {}", counted(records, "record"));
         if records == 0 {
-            eprintln!("there are no records to delete");
+            message!("there are no records to delete");
             return Ok(());
         }
         if self.dry_run {
-            eprintln!("would delete {what}");
+            message!("would delete {what}");
             return Ok(());
         }
         self.confirm
@@ -91,7 +91,7 @@ impl TrimTopicArgs {
                 .into_values(),
             |_| Ok(()),
         )?;
-        eprintln!("deleted {what}");
+        message!("deleted {what}");
         Ok(())
     }
 
@@ -188,7 +188,7 @@ async fn check_trimmable(client: &Client, topic: &str) -> Result<(), CommandErro
         it.name == ottla_protocol::extensions::jobs::FORWARD_TO
             && it.value.as_ref().is_some_and(|it| !it.is_empty())
     }) {
-        eprintln!("{topic} is a waiting topic: pending records that you delete are not forwarded");
+        message!("{topic} is a waiting topic: pending records that you delete are not forwarded");
     }
     let is_only_compacted =
         |it: &ConfigEntry| it.name == "cleanup.policy" && it.value.as_deref() == Some("compact");

@@ -5,7 +5,7 @@ pub(super) fn warn_without_witness(topic: &str, brokers: usize) {
     if brokers <= 2 {
         return warn(topic);
     }
-    eprintln!(
+    message!(
         "warning: {topic} has two replicas and no witness (a third broker that votes in leader elections) yet. \
          Until it has one, it is unavailable while either replica is down"
     );
@@ -13,7 +13,7 @@ pub(super) fn warn_without_witness(topic: &str, brokers: usize) {
 
 /// With two voters a majority needs both.
 pub(super) fn warn(topic: &str) {
-    eprintln!(
+    message!(
         "warning: {topic} has two replicas and no witness (a third broker that votes in leader elections), \
          so it is unavailable while either replica is down. Add a third broker to tolerate one failure"
     );
@@ -21,7 +21,7 @@ pub(super) fn warn(topic: &str) {
 
 /// With a witness, a majority does not need both disks.
 pub(super) fn note_one_disk(topic: &str) {
-    eprintln!(
+    message!(
         "note: while one of the two replicas of {topic} is down or slow, records are acknowledged by a single \
          disk, unless min.insync.replicas is 2"
     );

@@ -121,7 +121,7 @@ impl FindHangingArgs {
         producers.retain(|it| again.contains(it));
         result = result.and(second);
         if producers.is_empty() && result.is_ok() {
-            eprintln!("no hanging transaction was found");
+            message!("no hanging transaction was found");
         }
         print(&producers, self.json).and(result)
     }
@@ -159,7 +159,7 @@ impl AbortHangingArgs {
             .admin()
             .write_abort_marker(partition, producer)
             .await?;
-        eprintln!("aborted the {what}");
+        message!("aborted the {what}");
         Ok(())
     }
 }

@@ -163,13 +163,13 @@ impl AbortTransactionArgs {
                 found.listing.state
             )));
         }
-        to_lines(&found).iter().for_each(|line| eprintln!("{line}"));
+        to_lines(&found).iter().for_each(|line| message!("{line}"));
         self.confirm.ask_on_cluster(
             &client,
             &format!("abort the transaction of {id} and fence its producer"),
         )?;
         client.admin().fence_producer(&found).await?;
-        eprintln!(
+        message!(
             "the producer of {id} is fenced, and a transaction that was still open is aborted"
         );
         Ok(())

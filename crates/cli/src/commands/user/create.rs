@@ -166,9 +166,9 @@ impl CreateUserArgs {
         };
         let text = format!("{done} user {} ({})", escaped(&self.name), names.join(", "));
         match random {
-            None => eprintln!("{text}"),
+            None => message!("{text}"),
             Some(password) => {
-                eprintln!("{text} with this password, which is not shown again:");
+                message!("{text} with this password, which is not shown again:");
                 output.line(password.expose())?;
             }
         }

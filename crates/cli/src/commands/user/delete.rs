@@ -63,7 +63,7 @@ impl DeleteUserArgs {
         let is_missing = |name: &&String| !users.iter().any(|user| user.name == **name);
         let missing: Vec<&String> = self.names.iter().filter(is_missing).collect();
         for name in &missing {
-            eprintln!("ottla: user {} does not exist", escaped(name));
+            message!("ottla: user {} does not exist", escaped(name));
         }
         let has_failed = !missing.is_empty() && !self.if_exists;
         let outcomes = if self.dry_run {
@@ -82,9 +82,9 @@ impl DeleteUserArgs {
             if self.json {
                 output.json(&json!({"name": name, "deleted": !self.dry_run}))?;
             } else if self.dry_run {
-                eprintln!("would delete user {}", escaped(&name));
+                message!("would delete user {}", escaped(&name));
             } else {
-                eprintln!("deleted user {}", escaped(&name));
+                message!("deleted user {}", escaped(&name));
             }
             Ok(())
         });

@@ -88,7 +88,7 @@ impl ChangePasswordArgs {
         } else {
             "changed"
         };
-        eprintln!("{done} the password of {shown} ({})", mechanisms.join(", "));
+        message!("{done} the password of {shown} ({})", mechanisms.join(", "));
         Ok(())
     }
 }

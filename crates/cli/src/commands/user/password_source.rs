@@ -38,7 +38,7 @@ fn read_from(from: impl Read, name: &str) -> Result<Secret, CommandError> {
     read.map_err(|error| usage(&error.to_string()))?;
     let password = decode(&bytes).map_err(|reason| usage(&reason))?;
     if let Some(surprise) = surprise_in(password.expose()) {
-        eprintln!("warning: {name}: {surprise}");
+        message!("warning: {name}: {surprise}");
     }
     Ok(password)
 }

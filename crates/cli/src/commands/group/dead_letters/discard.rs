@@ -56,7 +56,7 @@ impl DiscardArgs {
         }
         output.finish()?;
         if !self.execute {
-            eprintln!("nothing was changed: use --execute to discard the dead letters");
+            message!("nothing was changed: use --execute to discard the dead letters");
         }
         Ok(())
     }

@@ -77,8 +77,8 @@ pub(super) async fn open_queue(
     let client = connect.client_without_settings().await?;
     let next_progress = Mutex::new(Instant::now());
     let print = move |notice| match notice {
-        LetterNotice::Warning(text) => eprintln!("warning: {}", escaped(&text)),
-        LetterNotice::Failure(text) => eprintln!("ottla: {}", escaped(&text)),
+        LetterNotice::Warning(text) => message!("warning: {}", escaped(&text)),
+        LetterNotice::Failure(text) => message!("ottla: {}", escaped(&text)),
         LetterNotice::Progress { redriven, total } => {
             let mut next = next_progress.lock();
             // The command prints the last line itself.

@@ -121,7 +121,7 @@ impl RedriveArgs {
         }
         output.finish()?;
         if !self.execute {
-            eprintln!("nothing was changed: use --execute to write the records");
+            message!("nothing was changed: use --execute to write the records");
         }
         Ok(())
     }

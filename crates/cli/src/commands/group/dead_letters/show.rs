@@ -55,7 +55,7 @@ impl ShowLetterArgs {
         let state = queue.state(&letter);
         let record = queue.record_of(&letter).await?;
         if record.is_none() {
-            eprintln!(
+            message!(
                 "warning: cannot show the original record: it is no longer in its topic, and the dead letter has \
                  no copy of it"
             );
