@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, join3};
 use maud::Markup;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::leader::find_serving_leader;
 use ottla_client::offsets::positions::lookup_offsets;
 use ottla_client::{OffsetSpec, TopicPartition};
@@ -149,7 +149,7 @@ impl LedPartitions {
     }
 
     async fn sizes_bytes(&self, visit: &PageRequest) -> BTreeMap<TopicPartition, u64> {
-        if !visit.may(Operation::Describe, AclResource::Cluster) {
+        if !visit.may_administer(Operation::Describe) {
             return BTreeMap::new();
         }
         let (admin, mut asked) = (visit.client().admin(), Vec::new());

@@ -25,7 +25,8 @@ pub const CLUSTER_POLICY_PREFIX: &str = "ottla.";
 
 /// Kafka Streams adds the first to the name of a store, and `ottla retry create` adds the others to the name of a group.
 const DERIVED_SUFFIXES: [&str; 3] = ["-changelog", ".retry", ".again"];
-/// The ledger of a dead-letter topic has that topic's name and this suffix.
+/// The ledger of a dead-letter topic has that topic's name and this suffix. That topic need not exist, because a
+/// restore validates both before it creates either.
 const LEDGER_SUFFIX: &str = ".handled";
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -286,7 +287,7 @@ impl<'a> TopicPolicies<'a> {
         if after.configs.contains_key(MIRROR) || after.configs.contains_key(SET_ASIDE) {
             return Vec::new();
         }
-        let checks_name = before.is_none() && !self.has_derived_name(after.name);
+        let checks_name = before.is_none() && !has_derived_name(after.name);
         // A restore turns retention off while it writes. The bounds are checked when it ends.
         let is_restoring = |facts: &TopicFacts<'_>| is_true(facts.configs.get(RESTORING));
         let before = before.filter(|it| !is_restoring(it));
@@ -380,19 +381,6 @@ impl<'a> TopicPolicies<'a> {
         levels
     }
 
-    /// Whether a program derives the name from another one, so that no user could make it fit a pattern.
-    fn has_derived_name(&self, name: &str) -> bool {
-        name.starts_with(DEAD_LETTER_PREFIX)
-            || self.is_ledger(name)
-            || is_repartition_topic(name)
-            || DERIVED_SUFFIXES.iter().any(|it| name.ends_with(it))
-    }
-
-    fn is_ledger(&self, name: &str) -> bool {
-        name.strip_suffix(LEDGER_SUFFIX)
-            .is_some_and(|it| self.image.topic(it).is_some())
-    }
-
     /// The bounds of one level that a topic breaks, with its values.
     fn broken_bounds<'r>(
         &self,
@@ -400,7 +388,7 @@ impl<'a> TopicPolicies<'a> {
         topic: TopicFacts<'_>,
     ) -> Vec<(&'r Bound, ConfigValue)> {
         // A ledger needs one order for its entries, and a record whose entry has expired could be redriven again.
-        let is_ledger = topic.partitions == 1 && self.is_ledger(topic.name);
+        let is_ledger = topic.partitions == 1 && topic.name.ends_with(LEDGER_SUFFIX);
         let is_exempt = |name: &str| {
             is_ledger && (is_retention(name) || [PARTITIONS, CLEANUP_POLICY].contains(&name))
         };
@@ -411,6 +399,14 @@ impl<'a> TopicPolicies<'a> {
             .filter(|(bound, value)| !bound.allows(value))
             .collect()
     }
+}
+
+/// Whether a program derives the name from another one, so that no user could make it fit a pattern.
+fn has_derived_name(name: &str) -> bool {
+    name.starts_with(DEAD_LETTER_PREFIX)
+        || name.ends_with(LEDGER_SUFFIX)
+        || is_repartition_topic(name)
+        || DERIVED_SUFFIXES.iter().any(|it| name.ends_with(it))
 }
 
 fn is_retention(config: &str) -> bool {

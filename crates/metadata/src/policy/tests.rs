@@ -89,13 +89,7 @@ fn each_pattern_sees_the_name_after_its_prefix() {
     ] {
         create_one(&mut harness, new_topic(name, 1, 1)).unwrap();
     }
-    for name in [
-        "acme.prod.ab",
-        "acme.prod.b1",
-        "acme.x",
-        "Other",
-        "acme.prod.absent.handled",
-    ] {
+    for name in ["acme.prod.ab", "acme.prod.b1", "acme.x", "Other"] {
         assert_error_code(
             create_one(&mut harness, new_topic(name, 1, 1)),
             ErrorCode::PolicyViolation,
@@ -211,7 +205,7 @@ fn bounds_on_the_retention_leave_the_topics_of_programs_working() {
     create("acme.compacted", 2, "cleanup.policy=compact").unwrap();
     create("dlq.acme.g", 2, "retention.ms=5").unwrap();
     assert!(create("dlq.acme.g.handled", 2, "retention.ms=-1").is_err());
-    assert!(create("dlq.acme.absent.handled", 1, "retention.ms=-1").is_err());
+    create("dlq.acme.restored.handled", 1, "retention.ms=-1").unwrap();
     create("dlq.acme.g.handled", 1, "retention.ms=-1").unwrap();
     let error = alter(
         &mut harness,
