@@ -45,6 +45,12 @@ fn pruning() {
     apply(OPERATOR, own, "--prune topics,groups,quotas,tenants")
         .expect_error_text("not pruning 6 resources of tenant acme,")
         .expect_error_text("not pruning 1 resource of tenant acme.prod,");
+    let without_tenants = "[[topic]]\nname = 'own'\n";
+    apply(OPERATOR, without_tenants, "--prune tenants")
+        .expect_error_text("tenant acme is not pruned, because it has namespaces");
+    apply("ann", "[[topic]]\nname = 'acme.a'\n", "--prune tenants")
+        .expect_error_text("tenant acme.prod is not pruned, because it owns resources")
+        .expect_error_text("tenant acme is not pruned, because you are its admin");
     assert_eq!(topics(), "acme.a acme.b acme.prod.c dlq.acme.a own");
     apply(
         "ann",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_client::Client;
 use ottla_metadata::acl::ResourceType;
-use ottla_metadata::tenant::{Tenant, Tenants};
+use ottla_metadata::tenant::{COUNTED_LIMITS, Tenant, Tenants};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::tenants::parent_of;
 
@@ -111,6 +111,45 @@ impl PruneScope {
         });
         spared
     }
+
+    /// Hides from the comparison the tenants that the files do not define and that cannot be deleted. Returns their names,
+    /// each with the reason.
+    pub(super) async fn spare_tenants(
+        &self,
+        client: &Client,
+        present: &mut ClusterDefinitions,
+        wanted: &ClusterDefinitions,
+    ) -> Result<Vec<(String, &'static str)>, CommandError> {
+        let mut spared = Vec::new();
+        // A namespace sorts after its tenant, and is decided first.
+        for name in Vec::from_iter(present.tenants.keys().rev().cloned()) {
+            let is_owner = self.owners.contains(&name);
+            let keeps_namespace = self.tenants.namespaces_of(&name).any(|it| {
+                wanted.tenants.contains_key(&*it.name) || !present.tenants.contains_key(&*it.name)
+            });
+            let reason = if wanted.tenants.contains_key(&name) {
+                continue;
+            } else if is_owner && self.has_unowned {
+                "you are its admin"
+            } else if keeps_namespace {
+                "it has namespaces"
+            } else if !is_owner && owns_resources(client, &name).await? {
+                "it owns resources"
+            } else {
+                continue;
+            };
+            present.tenants.remove(&name);
+            spared.push((name, reason));
+        }
+        Ok(spared)
+    }
+}
+
+async fn owns_resources(client: &Client, tenant: &str) -> Result<bool, CommandError> {
+    let used = client.admin().tenant_status(tenant).await?.used;
+    Ok(COUNTED_LIMITS
+        .iter()
+        .any(|limit| used.get(limit.name()).is_some_and(|count| *count > 0)))
 }
 
 fn innermost<'a>(owners: impl Iterator<Item = &'a std::sync::Arc<Tenant>>) -> Option<&'a str> {

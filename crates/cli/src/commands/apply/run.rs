@@ -201,6 +201,11 @@ impl ApplyArgs {
                     "not pruning {count} of tenant {tenant}, unless you add --tenant {tenant}"
                 );
             }
+            if self.prune.contains(&DefinitionKind::Tenants) {
+                for (name, reason) in scope.spare_tenants(client, &mut present, wanted).await? {
+                    message!("tenant {name} is not pruned, because {reason}");
+                }
+            }
         }
         for (name, owner) in dependent_topics(client, &present, wanted).await? {
             present.topics.remove(&name);

@@ -34,6 +34,10 @@ pub(super) struct CsvArgs {
     /// The character between cells; use \t for a tab [default: the comma, semicolon or tab that the first row has]
     #[arg(long, value_name = "CHARACTER", value_parser = parse_delimiter)]
     delimiter: Option<u8>,
+
+    /// The text of `--null`, which applies to each cell of a JSON object too.
+    #[arg(skip)]
+    pub(super) null: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -57,7 +61,7 @@ enum CsvError {
     #[error("the first row names no column {0:?}, but only these: {1:.300}")]
     NoColumn(String, String),
     #[error(
-        "line {line} has {found} cells, but the first row has {expected}: a cell that contains the delimiter needs quotes"
+        "line {line} has {found} cells, but the first row has {expected}: each row needs a cell for each column, and a cell that contains the delimiter needs quotes"
     )]
     Cells {
         line: u64,
@@ -67,7 +71,7 @@ enum CsvError {
     #[error("line {0} has a value in column {1}, which has no name in the first row")]
     Unnamed(u64, usize),
     #[error(
-        "line {0} has {1:?} in column {2:?}, which is not JSON: a number needs a decimal point, and no separators or units"
+        "line {0} has {1:?} in column {2:?}, which is not JSON: leave text and dates out of --json-columns, and write numbers with a decimal point and without leading zeros, separators or units"
     )]
     NotJson(u64, String, String),
     #[error(transparent)]
@@ -83,6 +87,7 @@ struct CsvRows<R> {
     key: Option<usize>,
     value: Option<usize>,
     json: Vec<usize>,
+    null: Option<String>,
     /// The file comes from `ottla consume --csv`.
     is_export: bool,
     /// The line on which the last row begins.
@@ -101,14 +106,9 @@ pub(super) fn check(source: impl Read, args: &CsvArgs) -> io::Result<()> {
     let checking = || {
         let mut rows = CsvRows::open(source, args)?;
         while rows.next_batch(1)?.is_some() {}
-        Ok(rows.is_export)
+        Ok(())
     };
-    if checking().map_err(|error: CsvError| io::Error::other(error))? {
-        message!(
-            "note: only the keys and values of this export are sent; to keep more, use `consume --json` and --input records"
-        );
-    }
-    Ok(())
+    checking().map_err(|error: CsvError| io::Error::other(error))
 }
 
 pub(super) fn read(
@@ -119,7 +119,15 @@ pub(super) fn read(
     let (mut source, mut rows) = (Some(source), None);
     lines::read_with(move || {
         if let Some(source) = source.take() {
-            rows = Some(CsvRows::open(source, &args).map_err(io::Error::other)?);
+            let opened = CsvRows::open(source, &args).map_err(io::Error::other)?;
+            if opened.is_export {
+                message!(
+                    "warning: a CSV export is not an exact copy: headers and timestamps are not sent, binary data is sent as \
+                     its escaped text, a null value becomes empty, and an apostrophe before a formula is removed; to copy \
+                     records, use `consume --json` and --input records"
+                );
+            }
+            rows = Some(opened);
         }
         rows.as_mut().map_or(Ok(None), |it| {
             it.next_batch(rows_per_batch).map_err(io::Error::other)
@@ -145,6 +153,7 @@ impl<R: Read> CsvRows<R> {
             key: None,
             value: None,
             json: Vec::new(),
+            null: args.null.clone(),
             is_export: false,
             line: 0,
         };
@@ -254,6 +263,7 @@ impl<R: Read> CsvRows<R> {
             let json = match cell.trim() {
                 "" if name.is_empty() => continue,
                 _ if name.is_empty() => return Err(CsvError::Unnamed(line, column + 1)),
+                _ if self.null.as_ref() == Some(cell) => "null".to_owned(),
                 _ if !self.json.contains(&column) => Value::from(&**cell).to_string(),
                 "" => "null".to_owned(),
                 // Spreadsheets write TRUE and FALSE.

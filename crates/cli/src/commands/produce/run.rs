@@ -94,7 +94,7 @@ pub(crate) struct ProduceArgs {
     #[arg(short, long, value_name = "TEXT", value_parser = parse_separator)]
     key_separator: Option<String>,
 
-    /// Send null for any key or value that equals this text
+    /// Send null for any key, value or CSV cell that equals this text
     #[arg(long, value_name = "TEXT")]
     null: Option<String>,
 
@@ -365,17 +365,19 @@ impl ProduceArgs {
 
     /// A regular file is checked first. Other input is sent row by row, as it arrives.
     fn read_csv(&self, source: Box<dyn Read + Send>) -> Result<InputBatches, CommandError> {
+        let mut args = self.csv.clone();
+        args.null.clone_from(&self.null);
         let Some(path) = self.file.as_ref().filter(|it| it.is_file()) else {
-            return Ok(csv_rows::read(source, self.csv.clone(), 1));
+            return Ok(csv_rows::read(source, args, 1));
         };
-        let checked = File::open(path).and_then(|it| csv_rows::check(it, &self.csv));
+        let checked = File::open(path).and_then(|it| csv_rows::check(it, &args));
         checked.map_err(|error| {
             CommandError::Failed(escaped(&format!(
                 "{}: {error}; nothing was sent",
                 path.display()
             )))
         })?;
-        Ok(csv_rows::read(source, self.csv.clone(), usize::MAX))
+        Ok(csv_rows::read(source, args, usize::MAX))
     }
 
     async fn send_all(
@@ -463,7 +465,7 @@ impl ProduceArgs {
                 .encode(RecordPart::Value, value)
                 .map_err(|why| match self.input {
                     InputKind::Csv if self.csv.value_column.is_none() => format!(
-                        "{why} (cells are strings, unless --json-columns names their column)"
+                        "{why} (cells are strings, unless --json-columns names their column; --null '' makes empty cells null)"
                     ),
                     _ => why,
                 })?,

@@ -45,6 +45,14 @@ fn cells_are_strings_unless_their_column_is_named() {
         records("sep=|\na,b|c\n1|2", &args("c", &[])).unwrap(),
         [r#"3 2 {"a,b":"1","c":"2"}"#]
     );
+    let with_null = CsvArgs {
+        null: Some(String::new()),
+        ..args("id", &[])
+    };
+    assert_eq!(
+        records("id,due\n1,", &with_null).unwrap(),
+        [r#"2 1 {"id":"1","due":null}"#]
+    );
     let export = format!("{CSV_HEADING}t,0,0,now,k,'=1+1,\r\n");
     assert_eq!(records(export, &CsvArgs::default()).unwrap(), ["2 k =1+1"]);
 }
