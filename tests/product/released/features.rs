@@ -198,8 +198,14 @@ fn commands(command: &mut Vec<String>, offers: &mut BTreeSet<ReleasedFeature>) {
     let help = ottla(&[&line[..], &["--help"]].concat()).succeed().stdout;
     let name = line.join(" ");
     offers.insert(ReleasedFeature::new(FeatureKind::Command, &name, ""));
-    let subcommands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let subcommands = subcommands.take_while(|line| !line.is_empty());
+    // The program's own help lists the commands in groups, between the usage and the options.
+    let (start, end) = if command.is_empty() {
+        ("Usage:", "Options:")
+    } else {
+        ("Commands:", "")
+    };
+    let subcommands = help.lines().skip_while(|line| !line.starts_with(start));
+    let subcommands = subcommands.skip(1).take_while(|line| *line != end);
     let subcommands = subcommands.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let subcommands: Vec<String> = subcommands
         .filter(|name| !name.is_empty() && *name != "help")

@@ -27,6 +27,9 @@ capture flush capture
 const WITH_JSON: &str = "
 function module list
 job list
+function list
+push list
+capture list
 job describe capture
 link list
 link describe old
