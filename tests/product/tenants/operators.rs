@@ -10,6 +10,7 @@ pub(crate) fn add(suite: &mut Suite) {
         "a_tenant_cannot_deny_its_topics_to_the_backup_of_an_operator",
         denied_backup,
     );
+    suite.standalone("an_admin_does_not_own_what_is_shared_with_it", shared_topic);
     suite.standalone("a_suspension_leaves_an_admin_its_other_tenant", two_tenants);
 }
 
@@ -49,8 +50,7 @@ fn pruning() {
     apply(OPERATOR, without_tenants, "--prune tenants")
         .expect_error_text("tenant acme is not pruned, because it has namespaces");
     apply("ann", "[[topic]]\nname = 'acme.a'\n", "--prune tenants")
-        .expect_error_text("tenant acme.prod is not pruned, because it owns resources")
-        .expect_error_text("tenant acme is not pruned, because you are its admin");
+        .expect_error_text("tenant acme.prod is not pruned, because it owns resources");
     assert_eq!(topics(), "acme.a acme.b acme.prod.c dlq.acme.a own");
     apply(
         "ann",
@@ -90,6 +90,32 @@ fn denied_backup() {
     assert_eq!(backup[0]["offsets"], 2);
     site.run(OPERATOR, "acl explain User:admin read topic:acme.t")
         .expect_text("allowed");
+}
+
+fn shared_topic() {
+    let (site, folder) = (
+        TenantSite::with_acme(settings(), ""),
+        tempfile::tempdir().unwrap(),
+    );
+    site.run(OPERATOR, "tenant alter acme --require retention.ms<=7d");
+    site.run(OPERATOR, "topic create read all");
+    for name in ["read", "all"] {
+        let line = format!("acl create --allow User:ann --operation {name} --topic {name}");
+        site.run(OPERATOR, &line);
+    }
+    site.run("ann", "topic create acme.t dlq.acme.t");
+    site.run("ann", "topic create dlq.acme.t.handled -c retention.ms=-1");
+    let exported = site.run("ann", "apply --export").stdout;
+    assert_eq!(exported.matches("[[topic]]").count(), 3, "{exported}");
+    let (backup, file) = (folder.path().join("acme"), folder.path().join("a.toml"));
+    let (backup, options) = (backup.display(), "--skip schemas");
+    site.run("ann", &format!("backup {backup} --data {options}"));
+    std::fs::write(&file, "[[tenant]]\nname = 'acme.new'\n").unwrap();
+    let prune = format!("apply {} --yes --prune topics", file.display());
+    site.run("ann", &prune);
+    assert_eq!(site.json(OPERATOR, "topic list").len(), 2);
+    site.run("ann", &format!("restore {backup} {options}"));
+    assert_eq!(site.json(OPERATOR, "topic list").len(), 5);
 }
 
 fn two_tenants() {

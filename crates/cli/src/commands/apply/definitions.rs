@@ -12,6 +12,7 @@ use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
+use crate::own_tenants::OwnedNames;
 use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
@@ -57,8 +58,13 @@ impl ClusterDefinitions {
         if whole.contains(&DefinitionKind::Tenants) || !wanted.tenants.is_empty() {
             present.tenants = super::tenants::read(client).await?;
         }
+        let owned = if whole.contains(&DefinitionKind::Topics) {
+            Some(OwnedNames::read(client).await?)
+        } else {
+            None
+        };
         let is_wanted = |name: &str| {
-            whole.contains(&DefinitionKind::Topics) || wanted.topics.contains_key(name)
+            owned.as_ref().is_some_and(|it| it.has_topic(name)) || wanted.topics.contains_key(name)
         };
         for (name, topic) in read_topics(client, is_wanted).await? {
             let definition = TopicDefinition {
@@ -97,9 +103,10 @@ impl ClusterDefinitions {
     ) -> Result<(), ClientError> {
         let mut names = BTreeSet::from_iter(wanted.groups.keys().cloned());
         if is_whole {
+            let owned = OwnedNames::read(client).await?;
             let listed = client.admin().list_config_resources().await?.into_iter();
             names.extend(listed.filter_map(|it| match it {
-                ConfigResource::Group(name) => Some(name),
+                ConfigResource::Group(name) if owned.has_group(&name) => Some(name),
                 _ => None,
             }));
         }

@@ -44,8 +44,8 @@ impl PruneScope {
         };
         Ok(PruneScope {
             tenants: Tenants::from_iter(visible),
+            has_unowned: owners.is_empty(),
             owners,
-            has_unowned: named.is_empty(),
         })
     }
 
@@ -129,8 +129,6 @@ impl PruneScope {
             });
             let reason = if wanted.tenants.contains_key(&name) {
                 continue;
-            } else if is_owner && self.has_unowned {
-                "you are its admin"
             } else if keeps_namespace {
                 "it has namespaces"
             } else if !is_owner && owns_resources(client, &name).await? {

@@ -89,7 +89,7 @@ pub(crate) struct ApplyArgs {
     check: bool,
 
     /// Print the cluster's tenants, topics, ACLs, quotas and group settings as a TOML definition file
-    #[arg(long, conflicts_with_all = ["paths", "prune", "dry_run", "check", "json", "yes"])]
+    #[arg(long, conflicts_with_all = ["paths", "prune", "tenant", "dry_run", "check", "json", "yes"])]
     export: bool,
 
     /// Print a JSON object for each change

@@ -17,17 +17,18 @@ use super::manifest::{
     BackupPart,
 };
 use crate::failure::CommandError;
-use crate::own_tenants::own_tenants;
+use crate::own_tenants::{OwnedNames, own_tenants};
 use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
-/// Without `topics`, all of them.
+/// Without `topics`, all that the user owns.
 pub(super) async fn collect(
     client: &Client,
     topics: &[String],
     skipped: &[BackupPart],
 ) -> Result<BackupManifest, CommandError> {
+    let owned = OwnedNames::read(client).await?;
     let found = read_topics(client, |name| {
-        topics.is_empty() || topics.iter().any(|it| it == name)
+        (topics.is_empty() && owned.has_topic(name)) || topics.iter().any(|it| it == name)
     })
     .await?;
     if let Some(missing) = topics.iter().find(|name| !found.contains_key(*name)) {
@@ -61,7 +62,7 @@ pub(super) async fn collect(
         .into_iter()
         .filter(|(part, _)| !skipped.contains(part))
     {
-        let added = add(client, part, &mut manifest).await;
+        let added = add(client, part, &owned, &mut manifest).await;
         added.map_err(|error| {
             CommandError::failed(format!(
                 "{error}; use --skip {name} to omit this part of the backup"
@@ -101,6 +102,7 @@ async fn topic_defaults(
 async fn add(
     client: &Client,
     part: BackupPart,
+    owned: &OwnedNames,
     manifest: &mut BackupManifest,
 ) -> Result<(), ClientError> {
     let admin = client.admin();
@@ -110,6 +112,7 @@ async fn add(
                 .list_groups(&[])
                 .await?
                 .into_iter()
+                .filter(|listed| owned.has_group(&listed.id))
                 .map(|listed| group(client, listed));
             manifest.groups = futures::stream::iter(groups)
                 .buffered(GROUPS_IN_FLIGHT_MAX)
@@ -149,7 +152,7 @@ async fn add(
                 values: it.values,
             }));
         }
-        BackupPart::Configs => add_configs(client, manifest).await?,
+        BackupPart::Configs => add_configs(client, owned, manifest).await?,
         // The command reads them later, and not with the Kafka protocol.
         BackupPart::Schemas => {}
     }
@@ -219,11 +222,16 @@ fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
     configs
 }
 
-async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(), ClientError> {
+async fn add_configs(
+    client: &Client,
+    owned: &OwnedNames,
+    manifest: &mut BackupManifest,
+) -> Result<(), ClientError> {
     let mut resources = match client.admin().list_config_resources().await {
         Err(error) if error.is_unsupported() => Vec::new(),
         resources => resources?,
     };
+    resources.retain(|it| !matches!(it, ConfigResource::Group(name) if !owned.has_group(name)));
     if own_tenants(client).await.is_empty() {
         resources.push(ConfigResource::AllBrokers);
     }

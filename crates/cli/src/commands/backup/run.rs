@@ -130,7 +130,7 @@ impl BackupArgs {
         }
         if let tenants @ [_, ..] = &own_tenants(&client).await[..] {
             message!(
-                "note: you are the admin of {}, so the backup lacks the cluster's configs, and the schemas, users, ACLs and quotas of others",
+                "note: you are the admin of {}, so the backup lacks the cluster's configs, and the topics, groups, schemas, users, ACLs and quotas of others",
                 some_of(tenants)
             );
         }

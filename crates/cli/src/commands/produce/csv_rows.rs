@@ -35,6 +35,10 @@ pub(super) struct CsvArgs {
     #[arg(long, value_name = "CHARACTER", value_parser = parse_delimiter)]
     delimiter: Option<u8>,
 
+    /// Leave empty cells out of the JSON object, so that their fields are absent or get the schema's defaults
+    #[arg(long, conflicts_with = "value_column")]
+    omit_empty: bool,
+
     /// The text of `--null`, which applies to each cell of a JSON object too.
     #[arg(skip)]
     pub(super) null: Option<String>,
@@ -87,6 +91,7 @@ struct CsvRows<R> {
     key: Option<usize>,
     value: Option<usize>,
     json: Vec<usize>,
+    omits_empty: bool,
     null: Option<String>,
     /// The file comes from `ottla consume --csv`.
     is_export: bool,
@@ -153,6 +158,7 @@ impl<R: Read> CsvRows<R> {
             key: None,
             value: None,
             json: Vec::new(),
+            omits_empty: args.omit_empty,
             null: args.null.clone(),
             is_export: false,
             line: 0,
@@ -261,7 +267,7 @@ impl<R: Read> CsvRows<R> {
         let mut members = Vec::new();
         for (column, (name, cell)) in self.names.iter().zip(cells).enumerate() {
             let json = match cell.trim() {
-                "" if name.is_empty() => continue,
+                "" if name.is_empty() || self.omits_empty => continue,
                 _ if name.is_empty() => return Err(CsvError::Unnamed(line, column + 1)),
                 _ if self.null.as_ref() == Some(cell) => "null".to_owned(),
                 _ if !self.json.contains(&column) => Value::from(&**cell).to_string(),

@@ -294,7 +294,7 @@ impl ProduceArgs {
         }
         if self.input != InputKind::Csv && self.csv != CsvArgs::default() {
             return usage(
-                "--key-column, --value-column, --json-columns and --delimiter can be used only with --input csv",
+                "--key-column, --value-column, --json-columns, --omit-empty and --delimiter can be used only with --input csv",
             );
         }
         let extension = self.file.as_ref().and_then(|it| it.extension());
@@ -465,7 +465,7 @@ impl ProduceArgs {
                 .encode(RecordPart::Value, value)
                 .map_err(|why| match self.input {
                     InputKind::Csv if self.csv.value_column.is_none() => format!(
-                        "{why} (cells are strings, unless --json-columns names their column; --null '' makes empty cells null)"
+                        "{why} (cells are strings, unless --json-columns names their column; for empty cells, see --null and --omit-empty)"
                     ),
                     _ => why,
                 })?,

@@ -229,7 +229,7 @@ impl RestoreArgs {
         rejections.extend(Box::pin(plan.check(client)).await?);
         if !rejections.is_empty() {
             rejections.push(
-                "use --skip, --skip-config or --replication-factor to change what is restored"
+                "use --skip, --skip-config or --replication-factor to change what is restored, or --topic with --as for another name"
                     .to_owned(),
             );
             return Err(CommandError::rejected(&rejections));

@@ -12,6 +12,7 @@ use crate::commands::backup::manifest::BackupManifest;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::findings::some_of;
+use crate::own_tenants::OwnedNames;
 use crate::quantities::counted;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
 use crate::topic_configs::{ConfigValues, read_topics};
@@ -40,7 +41,7 @@ impl RestoreProgress {
     }
 }
 
-/// With `is_whole` the cluster may have no topics or groups at all. Otherwise, a topic of the manifest may exist only
+/// With `is_whole` the user may own no topics or groups at all. Otherwise, a topic of the manifest may exist only
 /// if it can be filled: it has the same partitions, and has never had a record.
 pub(super) async fn require_empty(
     client: &Client,
@@ -48,9 +49,10 @@ pub(super) async fn require_empty(
     is_whole: bool,
 ) -> Result<(), CommandError> {
     let topics = client.admin().list_topics().await?;
+    let owned = OwnedNames::read(client).await?;
     let mut names: Vec<String> = Vec::new();
     for topic in topics.iter().filter(|it| !it.is_internal) {
-        let is_in_the_way = is_whole
+        let is_in_the_way = (is_whole && owned.has_topic(&topic.name))
             || match manifest.topics.iter().find(|it| *it.name == *topic.name) {
                 Some(wanted)
                     if manifest.has_data
@@ -70,7 +72,8 @@ pub(super) async fn require_empty(
     }
     if is_whole {
         let groups = client.admin().list_groups(&[]).await?;
-        names.extend(groups.iter().map(|it| format!("group {}", it.id)));
+        let groups = groups.iter().filter(|it| owned.has_group(&it.id));
+        names.extend(groups.map(|it| format!("group {}", it.id)));
     }
     if names.is_empty() {
         Ok(())

@@ -53,6 +53,14 @@ fn cells_are_strings_unless_their_column_is_named() {
         records("id,due\n1,", &with_null).unwrap(),
         [r#"2 1 {"id":"1","due":null}"#]
     );
+    let omitting = CsvArgs {
+        omit_empty: true,
+        ..args("id", &["age"])
+    };
+    assert_eq!(
+        records("id,email,age\n1,,", &omitting).unwrap(),
+        [r#"2 1 {"id":"1"}"#]
+    );
     let export = format!("{CSV_HEADING}t,0,0,now,k,'=1+1,\r\n");
     assert_eq!(records(export, &CsvArgs::default()).unwrap(), ["2 k =1+1"]);
 }
