@@ -263,10 +263,11 @@ fn hot_broker(_: &BrokerProcess) {
             .iter()
             .all(|share| (10.0..60.0).contains(share))
     );
-    let in_log: u64 = partitions_of(&at, "t")
-        .iter()
-        .filter_map(|it| it["end_offset"].as_u64())
-        .sum();
+    // The end of a partition is unknown while the balancer moves its leader.
+    let in_log: u64 = until("all partitions have an end", SETTLED_WITHIN, || {
+        let partitions = partitions_of(&at, "t");
+        partitions.iter().map(|it| it["end_offset"].as_u64()).sum()
+    });
     assert_eq!(in_log, acknowledged);
     println!(
         "{}",
