@@ -37,11 +37,38 @@ pub fn write_csv(decoded: &DecodedRecord<'_>, time: &str, out: &mut Vec<u8>) {
 
 /// Spreadsheets run a cell that begins like a formula. An apostrophe in front makes it text.
 fn as_text(cell: Cow<'_, str>) -> Cow<'_, str> {
-    let is_formula =
-        cell.trim_start().starts_with(['=', '+', '-', '@']) || cell.starts_with(['\t', '\r']);
-    if is_formula && !cell.parse::<f64>().is_ok_and(f64::is_finite) {
+    if needs_apostrophe(&cell) {
         format!("'{cell}").into()
     } else {
         cell
+    }
+}
+
+/// The text that [`write_csv`] was given for a cell.
+pub fn without_apostrophe(cell: &str) -> &str {
+    cell.strip_prefix('\'')
+        .filter(|it| needs_apostrophe(it))
+        .unwrap_or(cell)
+}
+
+/// Text that already looks protected gets another apostrophe, so that a reader can tell the two apart.
+fn needs_apostrophe(cell: &str) -> bool {
+    let cell = cell.trim_start_matches('\'');
+    let is_formula =
+        cell.trim_start().starts_with(['=', '+', '-', '@']) || cell.starts_with(['\t', '\r']);
+    is_formula && !cell.parse::<f64>().is_ok_and(f64::is_finite)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_short_cell_is_read_back_as_it_was() {
+        let parts = ["", "'", "=", "-", "1", " ", "\t", "x"];
+        for index in 0..parts.len().pow(4) {
+            let cell: String = (0..4).map(|it| parts[index >> (3 * it) & 7]).collect();
+            assert_eq!(without_apostrophe(&as_text(cell.as_str().into())), cell);
+        }
     }
 }

@@ -34,6 +34,10 @@ fn a_spreadsheet_is_sent_whole_or_not_at_all() {
     assert_eq!(read("t", "--format %k=%s"), expected);
     tool("produce copy --input csv")
         .stdin(read("t", "--csv"))
+        .fail()
+        .expect_error_text("use `consume --json`");
+    tool("produce copy --input csv --key-column key --value-column value")
+        .stdin(read("t", "--csv"))
         .succeed();
     assert_eq!(read("copy", "--format %k=%s"), expected);
     tool("produce lines")

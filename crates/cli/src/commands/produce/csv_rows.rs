@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader, Chain, Cursor, Read, Take};
 use clap::Args;
 use csv::{ByteRecord, ReaderBuilder};
 use ottla_record_formats::json::check_json;
-use ottla_record_formats::table::CSV_HEADING;
+use ottla_record_formats::table::{CSV_HEADING, without_apostrophe};
 use serde_json::Value;
 
 use super::encoding::Utf8Reader;
@@ -56,6 +56,10 @@ enum CsvError {
         "line {0} is not valid UTF-8, as in a file with a Windows code page: save it as CSV UTF-8"
     )]
     Encoding(u64),
+    #[error(
+        "the file comes from `consume --csv`, which does not preserve binary data, null values, headers or schemas: to copy records, use `consume --json` and `--input records`; to send the text of the cells, add `--key-column key --value-column value`"
+    )]
+    Export,
     #[error("a quote in the row on line {0} is never closed")]
     OpenQuote(u64),
     #[error("a row is longer than {LINE_BYTES_MAX} bytes, perhaps because a quote is never closed")]
@@ -124,15 +128,7 @@ pub(super) fn read(
     let (mut source, mut rows) = (Some(source), None);
     lines::read_with(move || {
         if let Some(source) = source.take() {
-            let opened = CsvRows::open(source, &args).map_err(io::Error::other)?;
-            if opened.is_export {
-                message!(
-                    "warning: a CSV export is not an exact copy: headers and timestamps are not sent, binary data is sent as \
-                     its escaped text, a null value becomes empty, and an apostrophe before a formula is removed; to copy \
-                     records, use `consume --json` and --input records"
-                );
-            }
-            rows = Some(opened);
+            rows = Some(CsvRows::open(source, &args).map_err(io::Error::other)?);
         }
         rows.as_mut().map_or(Ok(None), |it| {
             it.next_batch(rows_per_batch).map_err(io::Error::other)
@@ -172,17 +168,13 @@ impl<R: Read> CsvRows<R> {
             }
             rows.names.push(name);
         }
-        rows.is_export = rows.names.join(",") == CSV_HEADING.trim_end()
-            && args.value_column.is_none()
-            && args.json_columns.is_empty();
-        let column = |named: &Option<String>, own| {
-            let name = named.as_deref().or(rows.is_export.then_some(own));
-            name.map(|it| rows.position_of(it)).transpose()
-        };
-        (rows.key, rows.value) = (
-            column(&args.key_column, "key")?,
-            column(&args.value_column, "value")?,
-        );
+        rows.is_export = rows.names.join(",") == CSV_HEADING.trim_end();
+        if rows.is_export && args.value_column.is_none() && args.json_columns.is_empty() {
+            return Err(CsvError::Export);
+        }
+        let column =
+            |name: &Option<String>| name.as_ref().map(|it| rows.position_of(it)).transpose();
+        (rows.key, rows.value) = (column(&args.key_column)?, column(&args.value_column)?);
         rows.json = args
             .json_columns
             .iter()
@@ -292,9 +284,11 @@ impl<R: Read> CsvRows<R> {
 
     /// An export has an apostrophe before what a spreadsheet would run as a formula.
     fn cell<'c>(&self, cell: &'c str) -> &'c str {
-        let is_formula =
-            |it: &&str| self.is_export && it.trim_start().starts_with(['=', '+', '-', '@']);
-        cell.strip_prefix('\'').filter(is_formula).unwrap_or(cell)
+        if self.is_export {
+            without_apostrophe(cell)
+        } else {
+            cell
+        }
     }
 }
 

@@ -62,7 +62,13 @@ fn cells_are_strings_unless_their_column_is_named() {
         [r#"2 1 {"id":"1"}"#]
     );
     let export = format!("{CSV_HEADING}t,0,0,now,k,'=1+1,\r\n");
-    assert_eq!(records(export, &CsvArgs::default()).unwrap(), ["2 k =1+1"]);
+    assert!(records(&export, &CsvArgs::default()).is_err());
+    let named = CsvArgs {
+        key_column: Some("key".to_owned()),
+        value_column: Some("value".to_owned()),
+        ..CsvArgs::default()
+    };
+    assert_eq!(records(export, &named).unwrap(), ["2 k =1+1"]);
 }
 
 #[test]
