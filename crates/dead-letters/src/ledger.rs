@@ -1,18 +1,19 @@
 //! The topic `<dead-letter topic>.handled`. Its partition 0 puts the entries of all runs into one order.
 
-use ottla_client::admin::NewTopic;
+use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::records::{BatchBuilder, Compression};
 use ottla_protocol::{ErrorCode, Offset};
 
-use crate::account::{Account, LedgerEntry};
+use crate::account::{Account, LedgerEntry, LetterState, name_of};
 use crate::error::{LetterError, LetterNotice};
+use crate::letter::Letter;
 use crate::queue::{DeadLetterLimits, Notify};
 use crate::reader::{PartitionReader, if_exists, offset_of};
 
-/// A record whose entry is lost could be redriven again, so none may expire.
+/// A record whose entry is lost could be redriven again, so none should expire. A rule for topics can lower the retention.
 const CONFIGS: [(&str, &str); 3] = [
     ("cleanup.policy", "delete"),
     ("retention.ms", "-1"),
@@ -28,6 +29,8 @@ pub(crate) struct Ledger {
     replication_factor: Option<i16>,
     /// Of all groups.
     entries_read: i64,
+    /// The entries of letters that are older than this time may have expired.
+    forgotten_before_ms: Option<i64>,
     pub(crate) account: Account,
 }
 
@@ -59,12 +62,19 @@ impl Ledger {
             ),
             replication_factor: replicas.and_then(|it| i16::try_from(it).ok()),
             entries_read: 0,
+            forgotten_before_ms: None,
             account: Account::new(limits.blocks_max),
         };
         if ledger.exists {
             let end = offset_of(client, &ledger.reader.partition, OffsetSpec::Latest).await?;
             ledger.read_to(end, &[]).await?;
-            if ledger.entries_read < end.0 {
+            let has_lost_entries = ledger.entries_read < end.0;
+            if has_lost_entries {
+                let retention_ms = ledger.retention_ms().await;
+                ledger.forgotten_before_ms =
+                    retention_ms.map(|it| SystemClock::default().now_ms().saturating_sub(it));
+            }
+            if has_lost_entries && ledger.forgotten_before_ms.is_none() {
                 let topic = &ledger.reader.partition.topic;
                 notify(LetterNotice::Warning(format!(
                     "records were deleted from topic {topic}, which tracks the dead letters that were already \
@@ -73,6 +83,33 @@ impl Ledger {
             }
         }
         Ok(ledger)
+    }
+
+    /// How long entries are kept, if only their age can remove them and the client may know it.
+    async fn retention_ms(&self) -> Option<i64> {
+        let topic = ConfigResource::Topic(self.reader.partition.topic.to_string());
+        let configs = self
+            .client
+            .admin()
+            .describe_configs(&topic, false)
+            .await
+            .ok()?;
+        let limit = |name| {
+            let value = configs.iter().find(|it| it.name == name)?.value.as_ref()?;
+            value.trim().parse().ok().filter(|it| *it >= 0)
+        };
+        limit("retention.ms").filter(|_| limit("retention.bytes").is_none())
+    }
+
+    /// An entry is newer than its letter, so only a letter that is older than the retention can have lost its entry.
+    pub(crate) fn state(&self, letter: &Letter) -> LetterState {
+        let is_forgotten = |before| letter.record.timestamp < before;
+        match self.account.state(name_of(letter)) {
+            LetterState::Open if self.forgotten_before_ms.is_some_and(is_forgotten) => {
+                LetterState::Uncertain
+            }
+            state => state,
+        }
     }
 
     /// Appends entries and reads up to them. Returns how many letters each has taken.

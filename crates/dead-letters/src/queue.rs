@@ -126,7 +126,7 @@ impl DeadLetterQueue {
     }
 
     pub fn state(&self, letter: &Letter) -> LetterState {
-        self.ledger.account.state(name_of(letter))
+        self.ledger.state(letter)
     }
 
     pub(crate) fn notify(&self, notice: LetterNotice) {
@@ -286,7 +286,7 @@ impl LetterScan<'_> {
                 .insert(name_of(&letter))
                 .map_err(LetterError::Failed)?
             {
-                queue.ledger.account.state(name_of(&letter))
+                queue.ledger.state(&letter)
             } else {
                 LetterState::Repeated
             };

@@ -32,6 +32,7 @@ pub(crate) fn add(suite: &mut Suite) {
             "a_redrive_that_was_killed_after_its_write_is_not_repeated",
             killed_after_write,
         )
+        .case("a_redrive_whose_entry_has_expired_is_not_repeated", expired)
         .case(
             "a_redrive_that_cannot_be_traced_is_not_repeated",
             untraceable,
@@ -213,6 +214,17 @@ fn killed_after_write(broker: &BrokerProcess) {
     letters(broker, "redrive cut-late --execute").succeed();
     assert_eq!(queue.redriven_numbers(), all(5));
     assert_eq!(listed(broker, "cut-late --all", "state"), ["redriven"; 5]);
+}
+
+fn expired(broker: &BrokerProcess) {
+    let queue = FailingQueue::rejected(broker, "aged", 1, 2);
+    letters(broker, "redrive aged --execute").succeed();
+    let run = |line: &str| ottla_line(broker, &line.replace("LEDGER", "dlq.aged.handled"));
+    run("config alter topic LEDGER --set retention.ms=1").succeed();
+    run("topic trim LEDGER --before latest --yes").succeed();
+    assert_eq!(listed(broker, "aged", "state"), ["uncertain"; 2]);
+    letters(broker, "redrive aged --execute").succeed();
+    assert_eq!(queue.redriven_numbers(), all(2));
 }
 
 fn untraceable(broker: &BrokerProcess) {

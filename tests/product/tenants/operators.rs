@@ -11,6 +11,7 @@ pub(crate) fn add(suite: &mut Suite) {
         denied_backup,
     );
     suite.standalone("an_admin_does_not_own_what_is_shared_with_it", shared_topic);
+    suite.standalone("rules_leave_room_for_old_names_and_retries", later_rules);
     suite.standalone("a_suspension_leaves_an_admin_its_other_tenant", two_tenants);
 }
 
@@ -126,4 +127,40 @@ fn two_tenants() {
     site.expect_error("ann", "topic create acme.t", "authorized");
     site.run(OPERATOR, "tenant suspend beta");
     site.wait_for("ann", "topic list", "suspended");
+}
+
+fn later_rules() {
+    let (site, folder) = (
+        TenantSite::with_acme(settings(), ""),
+        tempfile::tempdir().unwrap(),
+    );
+    let backup = folder.path().join("acme");
+    let (backup, options) = (backup.display(), "--skip schemas");
+    site.run("ann", "topic create acme.Old");
+    site.run("ann", &format!("backup {backup} --data {options}"));
+    site.run("ann", "topic delete acme.Old --yes");
+    site.run(
+        OPERATOR,
+        "tenant alter acme --topic-pattern [a-z]+ --topic-example orders --require retention.ms<=7d \
+         --require max.message.bytes<=1048588",
+    );
+    site.expect_error(
+        "ann",
+        &format!("restore {backup} {options}"),
+        "only an operator",
+    );
+    site.run(
+        OPERATOR,
+        &format!("restore {backup} {options} --topic acme.Old"),
+    );
+    site.run("ann", "retry create acme.g --topic acme.Old");
+    site.expect_error(
+        "ann",
+        "topic create acme.h.retry -c max.message.bytes=1100000",
+        "breaks the rule",
+    );
+    site.expect_error("ann", "topic create acme.Other.handled", "naming rule");
+    site.run("ann", "topic create acme.mine.handled -c retention.ms=-1");
+    site.run("ann", "config describe topic acme.mine.handled")
+        .expect_text("604800000");
 }

@@ -23,11 +23,15 @@ use crate::topic_name::{is_internal, is_repartition_topic};
 /// What turns the name of a tenant's rule into the broker setting for the whole cluster.
 pub const CLUSTER_POLICY_PREFIX: &str = "ottla.";
 
-/// Kafka Streams adds the first to the name of a store, and `ottla retry create` adds the others to the name of a group.
-const DERIVED_SUFFIXES: [&str; 3] = ["-changelog", ".retry", ".again"];
-/// The ledger of a dead-letter topic has that topic's name and this suffix. That topic need not exist, because a
-/// restore validates both before it creates either.
+/// Kafka Streams adds it to the name of a store.
+const CHANGELOG_SUFFIX: &str = "-changelog";
+/// `ottla retry create` adds them to the name of a group.
+const RETRY_SUFFIXES: [&str; 2] = [".retry", ".again"];
+/// The ledger of a dead-letter topic has that topic's name and this suffix.
 const LEDGER_SUFFIX: &str = ".handled";
+const SIZE_LIMIT: &str = "max.message.bytes";
+/// A record that is retried or given up gets headers from its consumer, and again from the brokers.
+pub const RETRY_HEADER_BYTES: i32 = 8 << 10;
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 const CLEANUP_POLICY: &str = "cleanup.policy";
 
@@ -150,6 +154,19 @@ impl<'a> TopicPolicies<'a> {
         self.violations(None, facts)
     }
 
+    /// The enforced pattern that a name breaks. Only an operator may restore a topic under such a name, so the caller
+    /// checks this for the restores of other clients.
+    pub fn naming_violation(&mut self, name: &str) -> Option<Violation> {
+        let facts = TopicFacts {
+            name,
+            partitions: 1,
+            replication_factor: 1,
+            configs: &Configs::new(),
+        };
+        let mut violations = self.violations(None, facts).into_iter();
+        violations.find(|it| it.config.is_none() && !it.is_trial)
+    }
+
     /// Warnings about the bounds of a tenant that a topic breaks unless it sets a value itself.
     pub fn broken_by_defaults(&mut self, tenant: &Tenant) -> Vec<String> {
         let name = own_prefix(&tenant.name);
@@ -216,7 +233,7 @@ impl<'a> TopicPolicies<'a> {
             || topic
                 .configs
                 .iter()
-                .any(|it| it.0 == MIRROR || it.0 == RESTORING);
+                .any(|it| it.0 == MIRROR || it.0 == RESTORING && is_true(it.1.as_ref()));
         if has_records {
             return topic;
         }
@@ -235,13 +252,13 @@ impl<'a> TopicPolicies<'a> {
                 _ => topic.configs.push((name, Some(value))),
             }
         }
-        if is_repartition_topic(&topic.name) {
+        if is_repartition_topic(&topic.name) || topic.name.ends_with(LEDGER_SUFFIX) {
             self.lower_retention(&mut topic);
         }
         topic
     }
 
-    /// Kafka Streams asks for an unlimited retention, and deletes the records itself when it has read them.
+    /// Kafka Streams and the commands for dead letters ask for an unlimited retention, and work with a limited one.
     fn lower_retention(&mut self, topic: &mut TopicSpec) {
         let levels = self.levels(&topic.name);
         for (name, value) in topic
@@ -287,9 +304,11 @@ impl<'a> TopicPolicies<'a> {
         if after.configs.contains_key(MIRROR) || after.configs.contains_key(SET_ASIDE) {
             return Vec::new();
         }
-        let checks_name = before.is_none() && !has_derived_name(after.name);
         // A restore turns retention off while it writes. The bounds are checked when it ends.
         let is_restoring = |facts: &TopicFacts<'_>| is_true(facts.configs.get(RESTORING));
+        // A restored topic can be older than a pattern; see `naming_violation`. Without records, the value is false.
+        let is_restored = after.configs.contains_key(RESTORING);
+        let checks_name = before.is_none() && !is_restored && !has_derived_name(after.name);
         let before = before.filter(|it| !is_restoring(it));
         let (name, defaults) = (after.name, &self.defaults.configs);
         let mut violations = Vec::new();
@@ -306,11 +325,11 @@ impl<'a> TopicPolicies<'a> {
                     is_trial: rules.is_trial,
                 })
             };
-            if let Some(pattern) = rules
-                .pattern
-                .as_ref()
-                .filter(|it| checks_name && !it.matches(&name[prefix.len()..]))
-            {
+            if let Some(pattern) = rules.pattern.as_ref().filter(|it| {
+                let own = &name[prefix.len()..];
+                let of_letters = own.strip_suffix(LEDGER_SUFFIX);
+                checks_name && !it.matches(own) && !of_letters.is_some_and(|of| it.matches(of))
+            }) {
                 let part = if prefix.is_empty() {
                     "a name".to_owned()
                 } else {
@@ -387,26 +406,39 @@ impl<'a> TopicPolicies<'a> {
         rules: &'r TopicRules,
         topic: TopicFacts<'_>,
     ) -> Vec<(&'r Bound, ConfigValue)> {
-        // A ledger needs one order for its entries, and a record whose entry has expired could be redriven again.
+        // A ledger needs one order for its entries, and compaction would remove all but the last of each group.
         let is_ledger = topic.partitions == 1 && topic.name.ends_with(LEDGER_SUFFIX);
-        let is_exempt = |name: &str| {
-            is_ledger && (is_retention(name) || [PARTITIONS, CLEANUP_POLICY].contains(&name))
+        let is_exempt = |bound: &Bound| {
+            let is_deleting = |it: ConfigValue| it == ConfigValue::List(vec!["delete".to_owned()]);
+            is_ledger
+                && (bound.name == PARTITIONS
+                    || bound.name == CLEANUP_POLICY
+                        && (topic.value(CLEANUP_POLICY, &self.defaults.configs))
+                            .is_some_and(is_deleting))
         };
-        let bounds = rules.bounds.iter().filter(|it| !is_exempt(&it.name));
+        let is_room_for_headers = |bound: &Bound, value: &ConfigValue| {
+            let room = 2 * i64::from(RETRY_HEADER_BYTES);
+            bound.name == SIZE_LIMIT
+                && holds_failed_records(topic.name)
+                && matches!((value, bound.maximum()), (ConfigValue::Int(size), Some(most))
+                    if (most..=most.saturating_add(room)).contains(&i64::from(*size)))
+        };
+        let bounds = rules.bounds.iter().filter(|it| !is_exempt(it));
         let values =
             bounds.filter_map(|it| Some((it, topic.value(&it.name, &self.defaults.configs)?)));
         values
-            .filter(|(bound, value)| !bound.allows(value))
+            .filter(|(bound, value)| !bound.allows(value) && !is_room_for_headers(bound, value))
             .collect()
     }
 }
 
 /// Whether a program derives the name from another one, so that no user could make it fit a pattern.
 fn has_derived_name(name: &str) -> bool {
-    name.starts_with(DEAD_LETTER_PREFIX)
-        || name.ends_with(LEDGER_SUFFIX)
-        || is_repartition_topic(name)
-        || DERIVED_SUFFIXES.iter().any(|it| name.ends_with(it))
+    holds_failed_records(name) || is_repartition_topic(name) || name.ends_with(CHANGELOG_SUFFIX)
+}
+
+fn holds_failed_records(name: &str) -> bool {
+    name.starts_with(DEAD_LETTER_PREFIX) || RETRY_SUFFIXES.iter().any(|it| name.ends_with(it))
 }
 
 fn is_retention(config: &str) -> bool {

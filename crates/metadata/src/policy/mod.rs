@@ -11,6 +11,8 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-pub use levels::{CLUSTER_POLICY_PREFIX, TopicPolicies, Violation, is_cluster_policy};
+pub use levels::{
+    CLUSTER_POLICY_PREFIX, RETRY_HEADER_BYTES, TopicPolicies, Violation, is_cluster_policy,
+};
 pub(crate) use levels::{TopicFacts, cluster_rules};
 pub use rules::{InvalidRule, TopicRules};

@@ -204,9 +204,10 @@ fn bounds_on_the_retention_leave_the_topics_of_programs_working() {
     assert!(create("acme.app-other-repartition", 2, "retention.ms=1001").is_err());
     create("acme.compacted", 2, "cleanup.policy=compact").unwrap();
     create("dlq.acme.g", 2, "retention.ms=5").unwrap();
-    assert!(create("dlq.acme.g.handled", 2, "retention.ms=-1").is_err());
-    create("dlq.acme.restored.handled", 1, "retention.ms=-1").unwrap();
-    create("dlq.acme.g.handled", 1, "retention.ms=-1").unwrap();
+    assert!(create("acme.ordinary", 1, "retention.ms=5").is_err());
+    assert!(create("dlq.acme.g.handled", 1, "retention.ms=1001").is_err());
+    let ledger = create("dlq.acme.g.handled", 1, "retention.ms=-1").unwrap();
+    assert_eq!(ledger.configs, configs("retention.ms=1000"));
     let error = alter(
         &mut harness,
         ResourceType::Topic,

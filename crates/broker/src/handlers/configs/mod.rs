@@ -16,7 +16,7 @@ mod key_stores;
 pub(super) mod links;
 pub mod list_config_resources;
 mod resource;
-mod restoring;
+pub(crate) mod restoring;
 mod tenants;
 
 #[cfg(test)]

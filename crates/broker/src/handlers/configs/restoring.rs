@@ -1,4 +1,4 @@
-//! The bounds on a topic's configs wait until its restore ends, so a topic that has records must not be able to begin one.
+//! A restore is exempt from some rules for topics. These checks keep clients from using that to evade the rules.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_metadata::config::is_true;
 use ottla_metadata::image::ResourceType;
-use ottla_metadata::operations::ConfigAlteration;
+use ottla_metadata::operations::{ConfigAlteration, MetadataError, TopicSpec};
 use ottla_metadata::policy::TopicPolicies;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::restored::RESTORING;
@@ -15,6 +15,31 @@ use tokio::time::sleep;
 use super::resource::ConfigFailure;
 
 const LEADER_RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// A topic can be older than a naming rule, so a client that could change the rule may restore it under its name.
+pub(crate) fn check_restored_name(
+    call: RequestContext<'_>,
+    topic: &TopicSpec,
+) -> Result<(), MetadataError> {
+    let is_restored = topic.configs.iter().any(|it| it.0 == RESTORING);
+    if !is_restored || call.may(Operation::Alter, AclResource::Cluster) {
+        return Ok(());
+    }
+    let (image, defaults) = (
+        call.metadata_image(),
+        call.broker.dynamic_config.topic_defaults(),
+    );
+    match TopicPolicies::new(&image, &defaults).naming_violation(&topic.name) {
+        Some(broken) => Err(MetadataError::new(
+            ErrorCode::PolicyViolation,
+            format!(
+                "{}; only an operator can restore it under this name",
+                broken.message
+            ),
+        )),
+        None => Ok(()),
+    }
+}
 
 /// Whether the change begins a restore of a topic with bounds, for a client that could not change the rules instead.
 pub(super) fn lifts_bounds(

@@ -20,6 +20,8 @@ use ottla_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrByt
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
+use crate::handlers::configs::restoring::check_restored_name;
+
 use super::clone_ends::check_and_create;
 use super::creation::{error_message, new_topic_id, request_timeout, wait_until_usable};
 use super::mutation_quota::{self, LimitedChange, change_within_quota, quota_exceeded};
@@ -51,7 +53,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
             ))
         };
         let name = topic.name.clone();
-        match source.and_then(|it| with_job_principal(call, new_topic(call, topic, it))) {
+        let spec = source.and_then(|it| with_job_principal(call, new_topic(call, topic, it)));
+        match spec.and_then(|it| check_restored_name(call, &it).map(|()| it)) {
             Ok(topic) => {
                 names.push(name);
                 topics.push(topic);

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ottla_client::Client;
 use ottla_client::admin::{ConfigResource, ConfigSource, NewTopic};
 use ottla_dead_letters::TOPIC_CONFIG;
+use ottla_metadata::policy::RETRY_HEADER_BYTES;
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_TO, RETRY_ATTEMPTS, RETRY_BACKOFF, RETRY_BACKOFF_MAX, RETRY_GROUP,
@@ -24,8 +25,6 @@ const DELAY_DEFAULT: Duration = Duration::from_secs(1);
 const DELAY_MAX_DEFAULT: Duration = Duration::from_secs(3600);
 /// The new topics must accept the records of the group's topics.
 const SIZE_LIMIT: &str = "max.message.bytes";
-/// Room for the headers that the consumer adds, and again for those that the brokers add.
-const HEADER_BYTES: i32 = 8 << 10;
 
 /// Set up retries and dead letters for a consumer group
 #[derive(Debug, Subcommand)]
@@ -241,7 +240,7 @@ impl CreateRetryArgs {
             self.topic.iter().filter_map(|it| found.get(it)).collect();
         let limit_of = |configs: &ConfigValues| {
             size_limit.saturating_add(
-                HEADER_BYTES
+                RETRY_HEADER_BYTES
                     * if configs.contains_key(FORWARD_TO) {
                         1
                     } else {

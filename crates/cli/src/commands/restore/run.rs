@@ -161,9 +161,8 @@ impl RestoreArgs {
         if !self.resume {
             target::require_empty(client, &manifest, self.topic.is_empty()).await?;
         }
-        let keeps_offsets = !self.renumber
-            && manifest.has_data
-            && topics::can_keep_offsets(client, &manifest.topics).await?;
+        let marks_topics = topics::can_keep_offsets(client, &manifest.topics).await?;
+        let keeps_offsets = marks_topics && !self.renumber && manifest.has_data;
         let contents = source.contents(&manifest, keeps_offsets)?;
         if manifest.has_data {
             contents.translate(&mut manifest);
@@ -171,6 +170,7 @@ impl RestoreArgs {
         let progress = target::progress(client, source, &manifest, &contents).await?;
         let brokers = ClusterBrokers::read(client).await?;
         let rules = SettingRules {
+            marks_topics,
             source: manifest.topic_defaults.clone(),
             target: target_defaults(&brokers.configs, &manifest.cluster_configs),
             now_ms: SystemClock::default().now_ms(),

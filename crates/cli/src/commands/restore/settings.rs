@@ -53,6 +53,8 @@ pub(super) struct SettingRules {
     pub(super) keeps_expired: bool,
     pub(super) is_resumed: bool,
     pub(super) keeps_offsets: bool,
+    /// Whether the cluster knows the config [`RESTORING`].
+    pub(super) marks_topics: bool,
 }
 
 #[derive(Debug, Default)]
@@ -102,6 +104,12 @@ impl SettingRules {
             ..TopicSettings::default()
         };
         settings.loading.retain(|name, _| !acts_on_records(name));
+        if self.marks_topics && existing.is_none() {
+            // With either value, this config lets an operator keep a name that breaks a naming rule.
+            settings
+                .loading
+                .insert(RESTORING.to_owned(), false.to_string());
+        }
         if let Some(contents) = contents {
             settings
                 .loading

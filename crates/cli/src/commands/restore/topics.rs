@@ -98,7 +98,14 @@ pub(super) async fn check(
         all.retain(|name, _| !is_job_config(name));
         all
     };
-    let mut errors = establish(client, topics, |it| with_defaults(&it.finished), true).await?;
+    let finished = |settings: &TopicSettings| {
+        let mut configs = with_defaults(&settings.finished);
+        if settings.loading.contains_key(RESTORING) {
+            configs.insert(RESTORING.to_owned(), false.to_string());
+        }
+        configs
+    };
+    let mut errors = establish(client, topics, finished, true).await?;
     if errors.is_empty() {
         errors = establish(client, topics, |it| with_defaults(&it.loading), true).await?;
     }
