@@ -1,6 +1,7 @@
 //! Topics that grow: the hold, the reasons against growth, and the features that meet it. `frameworks/growth.rs` has the order
 //! of keys with real clients.
 
+use std::io::{Read, Write};
 use std::time::Duration;
 
 use ottla_client::TopicPartition;
@@ -28,6 +29,14 @@ pub(crate) fn suite() -> Suite {
     );
     suite.standalone("growth_ends_an_overdue_hold_and_counts_late_keys", overdue);
     suite.standalone("growth_waits_for_a_group_that_restarts", restart);
+    suite.standalone(
+        "growth_closes_a_connection_that_has_only_asked_for_metadata",
+        metadata_connection,
+    );
+    suite.standalone(
+        "commands_say_what_a_hold_keeps_from_them",
+        commands_during_hold,
+    );
     suite.standalone("growth_says_why_a_topic_does_not_grow", reasons);
     suite.standalone(
         "growth_waits_for_functions_and_ordered_queues",
@@ -390,4 +399,46 @@ fn permissions() {
         seen.stdout.contains("a group has not committed") && !seen.stdout.contains("secret"),
         "{seen}"
     );
+}
+
+/// After a broker's restart, an idle producer has only such a connection. Closing it makes the producer ask again.
+fn metadata_connection() {
+    let (broker, site) = start_broker();
+    site.run(&format!("topic create t -p 1 {QUICK}"));
+    let mut connection = std::net::TcpStream::connect(broker.address()).unwrap();
+    // Version 1 of Metadata, without a client ID, for the topic `t`.
+    let request = b"\0\0\0\x11\0\x03\0\x01\0\0\0\x07\xff\xff\0\0\0\x01\0\x01t";
+    connection.write_all(request).unwrap();
+    connection.set_read_timeout(Some(SETTLED_WITHIN)).unwrap();
+    connection.read_exact(&mut [0; 8]).unwrap();
+    site.run("topic grow t --wait");
+    connection
+        .read_to_end(&mut Vec::new())
+        .expect("the broker closes the connection");
+}
+
+fn commands_during_hold() {
+    let ((_broker, site), folder) = (start_broker(), tempfile::tempdir().unwrap());
+    site.run(&format!("topic create t -p 1 {QUICK}"));
+    produce_numbers(&site.0, "t", 0..20);
+    let _member = Member::join(&site);
+    site.run("topic grow t");
+    let file = folder.path().join("t.backup");
+    site.run(&format!(
+        "backup {} --data --topic t --skip schemas",
+        file.display()
+    ))
+    .expect_error_text("while their topic was growing: t-1");
+    site.run(&format!(
+        "restore {} --topic t --as copy --dry-run",
+        file.display()
+    ))
+    .expect_error_text("while their topic was growing");
+    site.run("topic clone t c")
+        .expect_error_text("held partitions");
+    site.expect_error(
+        "topic trim t --before latest --yes",
+        "while the partition is held",
+    );
+    site.run("topic trim t:0 --before 1 --dry-run");
 }

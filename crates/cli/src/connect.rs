@@ -20,6 +20,7 @@ use crate::sourced::{Sourced, SourcedParser};
 
 /// The bootstrap server if none is given.
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";
+const PRODUCER_METADATA_AGE: Duration = Duration::from_secs(3);
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(250);
 const SERVERS_SETTING: &str = "bootstrap.servers";
 const REGISTRY_SETTING: &str = "schema.registry.url";
@@ -78,7 +79,23 @@ impl ConnectArgs {
     /// that neither knows is reported on standard error if it comes from a file, which other programs may share,
     /// and is a usage error if it is one of `--property`.
     pub(crate) async fn client(&self, taker: SettingHandler<'_>) -> Result<Client, CommandError> {
-        let config = self.config(profiles::in_use()?, taker)?;
+        self.connect(self.config(profiles::in_use()?, taker)?).await
+    }
+
+    /// Like [`client`](Self::client), for a producer that can be idle for long. It has to learn of new partitions within
+    /// `ottla.partitions.quiet.ms`, and does not notice that a doubling has closed its connection.
+    pub(crate) async fn client_to_produce(
+        &self,
+        taker: SettingHandler<'_>,
+    ) -> Result<Client, CommandError> {
+        let mut config = self.config(profiles::in_use()?, taker)?;
+        if config.metadata_age_max == ClientConfig::new(Vec::new()).metadata_age_max {
+            config.metadata_age_max = PRODUCER_METADATA_AGE;
+        }
+        self.connect(config).await
+    }
+
+    async fn connect(&self, config: ClientConfig) -> Result<Client, CommandError> {
         let (deadline, mut has_warned) = (Instant::now() + config.call_timeout, false);
         loop {
             match Client::connect(config.clone()).await {

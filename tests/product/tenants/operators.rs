@@ -12,6 +12,10 @@ pub(crate) fn add(suite: &mut Suite) {
     );
     suite.standalone("an_admin_does_not_own_what_is_shared_with_it", shared_topic);
     suite.standalone("rules_leave_room_for_old_names_and_retries", later_rules);
+    suite.standalone(
+        "pruning_spares_new_tenants_and_fails_if_it_cannot_see_tenants",
+        unseen_tenants,
+    );
     suite.standalone("a_suspension_leaves_an_admin_its_other_tenant", two_tenants);
 }
 
@@ -163,4 +167,26 @@ fn later_rules() {
     site.run("ann", "topic create acme.mine.handled -c retention.ms=-1");
     site.run("ann", "config describe topic acme.mine.handled")
         .expect_text("604800000");
+}
+
+fn unseen_tenants() {
+    let (site, folder) = (
+        TenantSite::with_acme(settings(), ""),
+        tempfile::tempdir().unwrap(),
+    );
+    site.run(OPERATOR, "topic create gamma.t");
+    let file = folder.path().join("cluster.toml");
+    std::fs::write(&file, "[[tenant]]\nname = 'gamma'\n").unwrap();
+    let prune = format!("apply {} --yes --prune topics", file.display());
+    site.run(OPERATOR, &prune)
+        .expect_error_text("not pruning 1 resource of tenant gamma");
+    site.create_user(OPERATOR, "ci");
+    site.run(
+        OPERATOR,
+        "acl create --allow User:ci --operation all --topic * --group *",
+    );
+    std::fs::write(&file, "[[topic]]\nname = 'own'\n").unwrap();
+    site.wait_for("ci", "topic list", "gamma.t");
+    site.expect_error("ci", &prune, "the cluster has tenants");
+    site.run(OPERATOR, "topic describe gamma.t");
 }

@@ -124,6 +124,40 @@ fn a_team_owns_its_context_and_restores_its_own_backup() {
         site.run("ann", "consume acme.t -f earliest -e")
             .expect_lines(&["1", "2"]);
     }
+    // A copy gets the schema under its own subject, but the admin cannot import a schema that is new or not its own.
+    site.run(
+        "ann",
+        &format!("restore {target} --topic acme.t --as acme.copy"),
+    );
+    assert_eq!(
+        own.get("/subjects/acme.copy-value/versions/1")["id"],
+        own.get("/subjects/acme.t-value/versions/1")["id"]
+    );
+    let salary = registry
+        .with(ADMIN)
+        .get("/subjects/payroll-value/versions/1");
+    for id in [salary["id"].clone(), 77.into()] {
+        let key = serde_json::json!({"keytype": "SCHEMA", "subject": "acme.x-value", "version": 1});
+        let value = serde_json::json!({"subject": "acme.x-value", "version": 1, "id": id, "deleted": false, "schema": salary["schema"]});
+        assert_eq!(
+            own.try_send("POST /_schemas", format!("{key}\t{value}\n").as_bytes())
+                .unwrap()
+                .status,
+            403
+        );
+    }
+    site.run(
+        OPERATOR,
+        "acl create --allow User:ann --consumer --topic payroll --group shared",
+    );
+    site.run(
+        "ann",
+        "group reset-offsets acme.g --topic payroll --to 0 --execute",
+    );
+    site.run("ann", "plan capacity --sample 1s");
+    std::fs::remove_file(&file).unwrap();
+    site.run("ann", &format!("backup {target}"))
+        .expect_error_text("in the topics of others: acme.g");
 }
 
 fn a_full_tenant_cannot_clone_but_can_trim() {

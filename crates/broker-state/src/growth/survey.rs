@@ -96,7 +96,7 @@ async fn report_parents(
                 .growth
                 .note_doubling(topic.id, broker.clock.monotonic());
         }
-        for used in [TopicUse::Produce, TopicUse::Consume] {
+        for used in [TopicUse::Produce, TopicUse::Consume, TopicUse::Describe] {
             broker.metrics.connections.close_users_of(topic.id, used);
         }
     }

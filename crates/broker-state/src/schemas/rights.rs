@@ -45,6 +45,15 @@ impl SubjectRights<'_> {
         self.broker.security.authorizer.is_trial() || self.allows(operation, subject)
     }
 
+    pub fn is_tenant_admin(&self) -> bool {
+        !self
+            .broker
+            .security
+            .authorizer
+            .tenant_scope(self.peer)
+            .is_empty()
+    }
+
     /// Whether the client is an admin of a tenant that owns the subject or the context.
     pub fn administers(&self, subject: &SubjectName) -> bool {
         let (scope, image) = (

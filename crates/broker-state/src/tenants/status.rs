@@ -194,7 +194,10 @@ impl BrokerContext {
             authorizer.memberships(peer),
             peer.clone(),
         );
-        if memberships.is_empty() || memberships.iter().any(|it| it.is_suspended) {
+        // The admin of a namespace need not be a member of its tenant.
+        if memberships.is_empty() && scope.is_empty()
+            || memberships.iter().any(|it| it.is_suspended)
+        {
             return None;
         }
         Some(SeriesFilter(Box::new(move |label, name| {

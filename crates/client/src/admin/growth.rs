@@ -23,6 +23,19 @@ impl Admin<'_> {
         Ok(entry.and_then(|it| serde_json::from_str(&it.value?).ok()))
     }
 
+    /// The new partitions of a doubling that take writes but look empty. A user who may not describe the topic's configs
+    /// learns of none.
+    pub async fn held_partitions(&self, topic: &str) -> Result<Vec<i32>, ClientError> {
+        match self.growth_status(topic).await {
+            Err(error)
+                if error.code() == Some(ottla_protocol::ErrorCode::TopicAuthorizationFailed) =>
+            {
+                Ok(Vec::new())
+            }
+            status => Ok(status?.map(|it| it.held_partitions).unwrap_or_default()),
+        }
+    }
+
     /// Doubles a topic to `total` partitions. If that has not begun in time, it withdraws the request and returns the reason.
     pub async fn double_topic(
         &self,

@@ -38,6 +38,15 @@ impl Admin<'_> {
         Ok(tenants)
     }
 
+    /// For a user who may not list the tenants, whether there are any. Older brokers do not say so.
+    pub async fn has_hidden_tenants(&self) -> Result<bool, ClientError> {
+        let attempt = |_| async {
+            let response = self.client.send_to_any_node(tenants_request).await?;
+            Ok(response.error_code != 0 && !response.config_resources.is_empty())
+        };
+        self.client.retry(attempt).await
+    }
+
     /// Returns `None` if the tenant does not exist.
     pub async fn describe_tenant(&self, name: &str) -> Result<Option<TenantConfigs>, ClientError> {
         let resource = ConfigResource::Tenant(name.to_owned());
@@ -103,13 +112,8 @@ impl Admin<'_> {
 
     /// Fails with UNSUPPORTED_VERSION if the cluster does not support tenants.
     pub async fn list_tenants(&self) -> Result<Vec<String>, ClientError> {
-        // The first version has no types, and lists other resources.
-        let build = |version| {
-            ListConfigResourcesRequest::default()
-                .with_resource_types(Vec::from_iter((version > 0).then_some(TENANT_RESOURCE)))
-        };
         let attempt = |_| async {
-            let response = self.client.send_to_any_node(build).await?;
+            let response = self.client.send_to_any_node(tenants_request).await?;
             check(
                 "the list of tenants",
                 response.error_code,
@@ -124,6 +128,12 @@ impl Admin<'_> {
         };
         self.client.retry(attempt).await
     }
+}
+
+/// The first version has no types, and lists other resources.
+fn tenants_request(version: i16) -> ListConfigResourcesRequest {
+    ListConfigResourcesRequest::default()
+        .with_resource_types(Vec::from_iter((version > 0).then_some(TENANT_RESOURCE)))
 }
 
 fn tenant_configs(entries: Vec<ConfigEntry>) -> Option<TenantConfigs> {

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::schemas::SubjectOperation;
-use ottla_metadata::operations::{RegistryChange, RegistryOutcome};
-use ottla_metadata::registry::{RegistryError, RegistryErrorCode, RegistryState, SubjectName};
+use ottla_metadata::operations::{ImportedVersion, RegistryChange, RegistryOutcome};
+use ottla_metadata::registry::{
+    RegistryError, RegistryErrorCode, RegistryState, SchemaKey, SubjectName,
+};
 use serde_json::json;
 
 use super::call::{RegistryCall, check_elements, no_controller};
@@ -37,9 +39,15 @@ pub(super) fn export(call: &RegistryCall, registry: &RegistryState) -> Answer {
 }
 
 pub(super) async fn import(call: Arc<RegistryCall>) -> Answer {
-    call.authorize_in_cluster(Operation::AlterConfigs)?;
+    // The admin of a tenant may add versions of schemas that it can read, which takes no new ID.
+    let is_operator = call
+        .rights()
+        .is_authorized_in_cluster(Operation::AlterConfigs);
+    if !call.rights().is_tenant_admin() {
+        call.authorize_in_cluster(Operation::AlterConfigs)?;
+    }
     let (import, ignored) = call
-        .on_thread(|call, _| {
+        .on_thread(move |call, registry| {
             let unreadable =
                 |why: String| RegistryError::new(RegistryErrorCode::Unprocessable, why);
             let text = std::str::from_utf8(call.body())
@@ -50,6 +58,25 @@ pub(super) async fn import(call: Arc<RegistryCall>) -> Answer {
             let ignored = topic.ignored().clone();
             let mut import = topic.into_import();
             import.is_dry_run = call.flag("dryRun");
+            let is_known = |it: &ImportedVersion| {
+                let key = SchemaKey {
+                    context: it.subject.context().into(),
+                    id: it.version.id,
+                };
+                let mut users = registry.versions_with(&key);
+                users.any(|(subject, _)| {
+                    call.rights().is_authorized(SubjectOperation::Read, subject)
+                }) && call
+                    .rights()
+                    .is_authorized(SubjectOperation::Configure, &it.subject)
+            };
+            let only_adds_versions = import.settings.is_empty()
+                && import.removed_versions.is_empty()
+                && import.removed_settings.is_empty()
+                && import.versions.iter().all(is_known);
+            if !is_operator && !only_adds_versions {
+                call.authorize_in_cluster(Operation::AlterConfigs)?;
+            }
             for imported in &import.versions {
                 call.authorize(SubjectOperation::Register, &imported.subject)?;
                 check_size(call, &imported.schema)?;

@@ -80,14 +80,16 @@ impl<'a> TopicFacts<'a> {
         }
     }
 
-    /// Returns `None` for the retention of a topic that is only compacted, on which it has no effect.
+    /// Returns `None` for the retention of a topic that is only compacted, on which it has no effect. Without any
+    /// cleanup policy, the retention is unlimited.
     fn value(&self, name: &str, defaults: &TopicConfigDefaults) -> Option<ConfigValue> {
-        let is_only_compacted = || {
-            defaults.value_with(self.configs, CLEANUP_POLICY)
-                == Some(ConfigValue::List(vec!["compact".to_owned()]))
+        let has_policy = |policy: &[&str]| {
+            let policy = policy.iter().map(|it| (*it).to_owned()).collect();
+            defaults.value_with(self.configs, CLEANUP_POLICY) == Some(ConfigValue::List(policy))
         };
         match name {
-            _ if is_retention(name) && is_only_compacted() => None,
+            _ if is_retention(name) && has_policy(&["compact"]) => None,
+            _ if is_retention(name) && has_policy(&[]) => Some(ConfigValue::Long(-1)),
             PARTITIONS => Some(ConfigValue::Long(self.partitions as i64)),
             REPLICATION_FACTOR => Some(ConfigValue::Long(self.replication_factor as i64)),
             _ => match (
@@ -352,8 +354,18 @@ impl<'a> TopicPolicies<'a> {
                     add(
                         Some(bound.name.clone()),
                         format!(
-                            "topic {name} breaks the rule {bound} of {owner} with {own}: {}",
-                            bound.advice()
+                            "topic {name} breaks the rule {bound} of {owner} with {own}: {}{}",
+                            bound.advice(),
+                            if is_retention(&bound.name)
+                                && after
+                                    .configs
+                                    .get(CLEANUP_POLICY)
+                                    .is_some_and(|it| it.trim().is_empty())
+                            {
+                                ", and cleanup.policy to delete, because records never expire without a policy"
+                            } else {
+                                ""
+                            }
                         ),
                     );
                 }
@@ -424,6 +436,12 @@ impl<'a> TopicPolicies<'a> {
                     if (most..=most.saturating_add(room)).contains(&i64::from(*size)))
         };
         let bounds = rules.bounds.iter().filter(|it| !is_exempt(it));
+        let expires = topic.value(RETENTION[0], &self.defaults.configs).is_some();
+        let implied = rules
+            .timestamp_bound
+            .iter()
+            .filter(|it| expires && topic.configs.contains_key(&it.name));
+        let bounds = bounds.chain(implied);
         let values =
             bounds.filter_map(|it| Some((it, topic.value(&it.name, &self.defaults.configs)?)));
         values

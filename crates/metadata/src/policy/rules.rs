@@ -13,6 +13,8 @@ use crate::config::{ConfigType, ConfigValue, ConfigVisibility, parse_topic_confi
 use crate::image::Configs;
 use crate::topic_name::TopicName;
 
+const TIMESTAMP_AFTER_MAX: &str = "message.timestamp.after.max.ms";
+const TIMESTAMP_AFTER_DEFAULT_MS: i64 = 3_600_000;
 const PATTERN_CHARACTERS_MAX: usize = 1000;
 /// The controller compiles a pattern for each request that needs it.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
@@ -23,6 +25,9 @@ pub struct TopicRules {
     /// They can include the number of partitions and the replication factor.
     pub(super) defaults: Configs,
     pub(super) bounds: Vec<Bound>,
+    /// What follows from a bound on `retention.ms`, for a topic that sets that config itself: a record with a timestamp in
+    /// the far future would never expire.
+    pub(super) timestamp_bound: Option<Bound>,
     /// Whether violations are only logged.
     pub(super) is_trial: bool,
 }
@@ -68,6 +73,20 @@ impl TopicRules {
         let defaults = defaults
             .collect::<Result<_, _>>()
             .map_err(invalid(POLICY_DEFAULTS))?;
+        let most_ms = bounds
+            .iter()
+            .filter(|it| it.name == "retention.ms")
+            .filter_map(Bound::maximum)
+            .min();
+        let timestamp_bound = most_ms
+            .filter(|_| bounds.iter().all(|it| it.name != TIMESTAMP_AFTER_MAX))
+            .and_then(|it| {
+                Bound::parse(&format!(
+                    "{TIMESTAMP_AFTER_MAX}<={}",
+                    it.max(TIMESTAMP_AFTER_DEFAULT_MS)
+                ))
+                .ok()
+            });
         let is_trial = match &*text(POLICY_MODE).to_ascii_lowercase() {
             "" | "enforce" => false,
             "log" => true,
@@ -81,6 +100,7 @@ impl TopicRules {
             pattern,
             defaults,
             bounds,
+            timestamp_bound,
             is_trial,
         })
     }

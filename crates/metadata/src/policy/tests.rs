@@ -202,6 +202,21 @@ fn bounds_on_the_retention_leave_the_topics_of_programs_working() {
     let lowered = create("acme.app-words-repartition", 2, "retention.ms=-1").unwrap();
     assert_eq!(lowered.configs, configs("retention.ms=1000"));
     assert!(create("acme.app-other-repartition", 2, "retention.ms=1001").is_err());
+    assert!(create("acme.forever", 2, "retention.ms=5 cleanup.policy=").is_err());
+    assert!(
+        create(
+            "acme.future",
+            2,
+            "retention.ms=5 message.timestamp.after.max.ms=3600001"
+        )
+        .is_err()
+    );
+    create(
+        "acme.soon",
+        2,
+        "retention.ms=5 message.timestamp.after.max.ms=3600000",
+    )
+    .unwrap();
     create("acme.compacted", 2, "cleanup.policy=compact").unwrap();
     create("dlq.acme.g", 2, "retention.ms=5").unwrap();
     assert!(create("acme.ordinary", 1, "retention.ms=5").is_err());

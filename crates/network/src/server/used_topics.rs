@@ -16,6 +16,8 @@ const WORDS: usize = 16;
 pub enum TopicUse {
     Produce,
     Consume,
+    /// A Metadata request has named the topic. After a broker's restart, an idle producer has no other connection.
+    Describe,
 }
 
 /// Clones share it.

@@ -15,6 +15,7 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::{TopicName, is_internal};
+use ottla_network::server::TopicUse;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -214,6 +215,9 @@ fn topics(
             let (access, names) = call.authorize_each(names, |name| may_describe(call, name));
             let topics = names.map(|(name, allowed)| {
                 if allowed {
+                    if let Some(topic) = image.topic(name) {
+                        call.peer.used_topics.add(topic.id, TopicUse::Describe);
+                    }
                     named(call, image, name, query.may_create)
                 } else {
                     failed(

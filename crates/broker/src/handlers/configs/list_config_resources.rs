@@ -23,7 +23,16 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListConfigResourcesReque
     let (access, reach) = call.authorize_administration(Operation::DescribeConfigs);
     let Ok(reach) = reach else {
         let code = ErrorCode::ClusterAuthorizationFailed;
-        return access.now(response.with_error_code(code.code()));
+        // An entry without a name tells `ottla apply --prune` that it could delete what a tenant owns.
+        let tenant = ConfigurableResource::Tenant.code();
+        let has_hidden =
+            request.resource_types == [tenant] && !call.metadata_image().tenants().is_empty();
+        let hidden = has_hidden.then(|| ConfigResource::default().with_resource_type(tenant));
+        return access.now(
+            response
+                .with_error_code(code.code())
+                .with_config_resources(Vec::from_iter(hidden)),
+        );
     };
     let requested: Option<BTreeSet<ConfigurableResource>> = match call.version() {
         ..FIRST_WITH_TYPES => Some([ConfigurableResource::ClientMetrics].into()),

@@ -15,6 +15,8 @@ use crate::own_tenants::own_tenants;
 /// Whose resources are pruned.
 pub(super) struct PruneScope {
     tenants: Tenants,
+    /// The tenants as they are after the files have been applied. A new one takes over the topics with its prefix.
+    planned: Tenants,
     /// Their namespaces are not included.
     owners: Vec<String>,
     has_unowned: bool,
@@ -25,9 +27,16 @@ impl PruneScope {
     pub(super) async fn read(
         client: &Client,
         named: &[String],
+        wanted: &ClusterDefinitions,
     ) -> Result<PruneScope, CommandError> {
         let visible = match client.admin().describe_tenants().await {
             Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                if client.admin().has_hidden_tenants().await? {
+                    return Err(CommandError::failed(
+                        "the cluster has tenants, and --prune cannot spare what they own, because you may not describe \
+                         them: you need the DESCRIBE_CONFIGS permission on the cluster",
+                    ));
+                }
                 BTreeMap::new()
             }
             tenants => tenants?,
@@ -42,7 +51,10 @@ impl PruneScope {
         } else {
             named.to_vec()
         };
+        let mut planned = visible.clone();
+        planned.extend(wanted.tenants.clone());
         Ok(PruneScope {
+            planned: Tenants::from_iter(planned),
             tenants: Tenants::from_iter(visible),
             has_unowned: owners.is_empty(),
             owners,
@@ -68,7 +80,8 @@ impl PruneScope {
             }
             !is_spared
         };
-        let owner = |kind, name: &str| innermost(self.tenants.owners(kind, name));
+        let both = [&self.planned, &self.tenants];
+        let owner = |kind, name: &str| both.iter().find_map(|it| innermost(it.owners(kind, name)));
         present.topics.retain(|name, _| {
             is_compared(
                 DefinitionKind::Topics,
@@ -99,7 +112,8 @@ impl PruneScope {
             is_compared(
                 DefinitionKind::Quotas,
                 wanted.quotas.contains_key(entity),
-                innermost(self.tenants.owners_of_user(user)),
+                both.iter()
+                    .find_map(|it| innermost(it.owners_of_user(user))),
             )
         });
         present.tenants.retain(|name, _| {

@@ -194,7 +194,7 @@ impl ApplyArgs {
     ) -> Result<ClusterDefinitions, CommandError> {
         let mut present = ClusterDefinitions::of_cluster(client, wanted, &self.prune).await?;
         if !self.prune.is_empty() {
-            let scope = PruneScope::read(client, &self.tenant).await?;
+            let scope = PruneScope::read(client, &self.tenant, wanted).await?;
             for (tenant, count) in scope.spare(&mut present, wanted, &self.prune) {
                 let (tenant, count) = (escaped(&tenant), counted(count, "resource"));
                 message!(

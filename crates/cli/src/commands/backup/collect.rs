@@ -17,6 +17,7 @@ use super::manifest::{
     BackupPart,
 };
 use crate::failure::CommandError;
+use crate::findings::some_of;
 use crate::own_tenants::{OwnedNames, own_tenants};
 use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
@@ -68,6 +69,17 @@ pub(super) async fn collect(
                 "{error}; use --skip {name} to omit this part of the backup"
             ))
         })?;
+    }
+    let is_foreign = |it: &BackedUpOffset| !owned.has_topic(&it.topic);
+    let readers = manifest
+        .groups
+        .iter()
+        .filter(|it| topics.is_empty() && it.offsets.iter().any(is_foreign));
+    if let readers @ [_, ..] = &Vec::from_iter(readers.map(|it| it.id.clone()))[..] {
+        message!(
+            "note: the backup lacks the offsets that these groups have in the topics of others: {}",
+            some_of(readers)
+        );
     }
     manifest.retain_topics(|_| true);
     Ok(manifest)

@@ -14,6 +14,8 @@ use crate::topic_configs::ConfigValues;
 
 /// Introduces [`BackupManifest::omitted_partitions`].
 pub(in crate::commands) const OMITTED_RECORDS: &str = "in these partitions, the backup stops at the first open transaction and lacks the later records";
+/// Introduces [`BackupManifest::held_partitions`].
+pub(in crate::commands) const HELD_RECORDS: &str = "the backup lacks all records of these partitions, because they could not be read while their topic was growing";
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(in crate::commands) struct BackupManifest {
@@ -52,6 +54,9 @@ pub(in crate::commands) struct BackedUpTopic {
     /// By partition, the number of offsets at its end that an open transaction kept out of the backup.
     #[serde(default)]
     pub(in crate::commands) omitted_offsets: BTreeMap<i32, u64>,
+    /// The partitions whose records could not be read, because the topic was growing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(in crate::commands) held_partitions: Vec<i32>,
     /// The start and the end of each partition, in order. Older backups, and those without records, have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(in crate::commands) offsets: Vec<(i64, i64)>,
@@ -198,6 +203,7 @@ impl BackupManifest {
             .flat_map(|it| it.omitted_offsets.values());
         let omitted = omitted.copied().fold(0, u64::saturating_add);
         object["omitted_offsets"] = serde_json::json!(omitted);
+        object["held_partitions"] = serde_json::json!(self.held_partitions());
         object["tenants"] = serde_json::json!(self.tenants.len());
         object["schemas"] = serde_json::json!(self.schema_count());
         object
@@ -213,6 +219,17 @@ impl BackupManifest {
             }
         }
         partitions
+    }
+
+    /// For example `orders-3`.
+    pub(in crate::commands) fn held_partitions(&self) -> Vec<String> {
+        let names = self.topics.iter().flat_map(|topic| {
+            topic
+                .held_partitions
+                .iter()
+                .map(|it| format!("{}-{it}", topic.name))
+        });
+        names.collect()
     }
 
     /// The number of versions in all subjects.

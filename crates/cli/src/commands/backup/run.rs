@@ -16,7 +16,7 @@ use super::brokers::ClusterBrokers;
 use super::collect::collect;
 use super::file::BackupWriter;
 use super::jobs::{self, LastTransactions};
-use super::manifest::{BackupManifest, BackupPart, OMITTED_RECORDS};
+use super::manifest::{BackupManifest, BackupPart, HELD_RECORDS, OMITTED_RECORDS};
 use super::permissions::{NeededResource, denied};
 use super::registry;
 use crate::connect::ConnectArgs;
@@ -138,6 +138,13 @@ impl BackupArgs {
             message!(
                 "note: a backup never contains {}",
                 CopyMethod::Backup.left_out()
+            );
+        }
+        let held = manifest.held_partitions();
+        if !held.is_empty() {
+            message!(
+                "ottla: {HELD_RECORDS}: {}; make another backup when `ottla topic describe` shows no hold",
+                some_of(&held)
             );
         }
         let omitted = manifest.omitted_partitions();

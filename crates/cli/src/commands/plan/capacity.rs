@@ -7,6 +7,7 @@ use super::load::LoadSampleArgs;
 use crate::durations::format_seconds;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::own_tenants::OwnedNames;
 use crate::quantities::{counted, format_bytes};
 use crate::survey::{ClusterSurvey, SurveyArgs};
 use crate::table;
@@ -37,12 +38,17 @@ pub(crate) struct PlanCapacityArgs {
 
 impl PlanCapacityArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let (client, before) = self.survey.take().await?;
+        let (client, mut before) = self.survey.take().await?;
+        // The admin of a tenant also sees the topics that others share with it.
+        let owned = OwnedNames::read(&client).await?;
+        before.topics.retain(|it| owned.has_topic(&it.name));
         require_sizes_and_limits(&before)?;
         let led = before.partitions().filter(|(_, it)| it.leader.is_some());
         let partitions: Vec<_> = led.map(|(name, _)| name).collect();
         let loads = self.load.measure(&client, &partitions).await?;
-        let forecast = forecast(&self.survey.take_from(&client).await?, &loads);
+        let mut after = self.survey.take_from(&client).await?;
+        after.topics.retain(|it| owned.has_topic(&it.name));
+        let forecast = forecast(&after, &loads);
         let mut output = Output::new();
         if self.json {
             output.json(&forecast)?

@@ -220,7 +220,7 @@ impl ProduceArgs {
         let mut config = ProducerConfig::default();
         let client = self
             .connect
-            .client(&mut |name, value| config.set(name, value))
+            .client_to_produce(&mut |name, value| config.set(name, value))
             .await?;
         self.apply_flags(&mut config);
         self.schedule.check(&client, &self.topic).await?;

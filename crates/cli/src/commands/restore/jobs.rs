@@ -17,12 +17,29 @@ pub(super) fn acts_on_records(name: &str) -> bool {
     is_job_config(name) || name == EXPECTED_OFFSETS
 }
 
-/// Keeps the configs of a job's group only if they define a job whose topic is restored, and makes that job paused.
-pub(super) fn select(manifest: &mut BackupManifest) {
+/// The jobs of the cluster that read a restored topic, and that the backup does not define. Unless they were paused, they
+/// would process all restored records again.
+pub(super) async fn live_readers(client: &Client, manifest: &BackupManifest) -> Vec<Job> {
+    // Apache Kafka has no jobs, and a user who cannot list them cannot pause them either.
+    let mut jobs = client.admin().jobs().await.unwrap_or_default();
+    let restored = Vec::from_iter(manifest.jobs().iter().map(Job::group));
+    jobs.retain(|job| {
+        job.kind != JobKind::Forward
+            && !restored.contains(&job.group())
+            && manifest.topics.iter().any(|it| *it.name == *job.topic)
+    });
+    jobs
+}
+
+/// Keeps the configs of a job's group only if they define a job whose topic is restored, and makes that job paused. The
+/// positions of the `live` jobs are kept too.
+pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
     let groups = Vec::from_iter(manifest.jobs().iter().map(Job::group));
-    manifest
-        .groups
-        .retain(|it| !it.id.starts_with(ID_PREFIX) || groups.contains(&it.id));
+    manifest.groups.retain(|it| {
+        !it.id.starts_with(ID_PREFIX)
+            || groups.contains(&it.id)
+            || live.iter().any(|job| job.group() == it.id)
+    });
     manifest.group_configs.retain(|id, configs| {
         if !id.starts_with(ID_PREFIX) {
             return true;
@@ -109,8 +126,9 @@ pub(super) async fn check(client: &Client, manifest: &BackupManifest) -> Vec<Str
 pub(super) async fn pause_all(
     client: &Client,
     manifest: &BackupManifest,
+    live: &[Job],
 ) -> Result<(), ClientError> {
-    for job in manifest.jobs() {
+    for job in manifest.jobs().iter().chain(live) {
         client
             .admin()
             .set_job_paused(&job.group(), true, false)

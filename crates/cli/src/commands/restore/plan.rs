@@ -32,6 +32,8 @@ pub(super) struct RestorePlan {
     pub(super) rules: SettingRules,
     pub(super) topics: Vec<PlannedTopic>,
     pub(super) schemas: Option<SchemaImport>,
+    /// The jobs that the cluster already has, and that read a restored topic.
+    pub(super) live_jobs: Vec<Job>,
     /// Of the users to be created.
     pub(super) passwords: BTreeMap<String, Secret>,
     pub(super) users_without_password: Vec<String>,
@@ -108,7 +110,7 @@ impl RestorePlan {
         if let Some(schemas) = &self.schemas {
             schemas.run().await?;
         }
-        jobs::pause_all(client, manifest).await?;
+        jobs::pause_all(client, manifest, &self.live_jobs).await?;
         topics::create(client, &self.topics).await?;
         if self.contents.keeps_offsets {
             batches::append(client, source, &self.contents, &self.progress).await?;

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::plan::RestorePlan;
 use super::settings::TopicSettings;
-use crate::commands::backup::manifest::OMITTED_RECORDS;
+use crate::commands::backup::manifest::{HELD_RECORDS, OMITTED_RECORDS};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::findings::some_of;
@@ -55,7 +55,14 @@ pub(super) fn warnings(plan: &RestorePlan) {
                     .map(|it| it.name),
             ),
         ),
+        (
+            "these running jobs read a restored topic, so they are paused; they continue from the positions in the backup, \
+             or else from the start, and may repeat results; check each with `ottla job describe`, and start it with \
+             `ottla job resume`",
+            &Vec::from_iter(plan.live_jobs.iter().map(|it| it.name.clone())),
+        ),
         (OMITTED_RECORDS, &manifest.omitted_partitions()),
+        (HELD_RECORDS, &manifest.held_partitions()),
         (
             "these defaults of the old cluster are not restored",
             &plan.rules.replaced_defaults(),

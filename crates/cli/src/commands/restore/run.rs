@@ -158,6 +158,8 @@ impl RestoreArgs {
         let (_, mut manifest) = BackupReader::open(&self.file)?;
         let mut passwords = self.read_passwords(&manifest)?;
         self.select(&mut manifest)?;
+        let live_jobs = Box::pin(super::jobs::live_readers(client, &manifest)).await;
+        super::jobs::select(&mut manifest, &live_jobs);
         if !self.resume {
             target::require_empty(client, &manifest, self.topic.is_empty()).await?;
         }
@@ -223,6 +225,7 @@ impl RestoreArgs {
             rules,
             topics,
             schemas: import,
+            live_jobs,
             passwords,
             users_without_password: missing,
         };
@@ -307,7 +310,6 @@ impl RestoreArgs {
         for part in BackupPart::skipped(&self.skip, &self.topic) {
             manifest.remove(part);
         }
-        super::jobs::select(manifest);
         for topic in &mut manifest.topics {
             topic.replication_factor = self.replication_factor.unwrap_or(topic.replication_factor);
         }

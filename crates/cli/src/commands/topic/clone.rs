@@ -63,6 +63,11 @@ impl CloneTopicArgs {
         let client = self.connect.client_without_settings().await?;
         let (source, name) = (&self.source, &self.name);
         let mut ends = self.end_offsets(&client).await?;
+        if !client.admin().held_partitions(source).await?.is_empty() {
+            message!(
+                "warning: topic {source} is growing, so the clone lacks the records of its held partitions"
+            );
+        }
         let texts: Vec<String> = ends.iter().map(i64::to_string).collect();
         let mut configs = self.config.clone();
         configs.push((

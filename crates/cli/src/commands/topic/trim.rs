@@ -99,6 +99,17 @@ impl TrimTopicArgs {
         let partitions = selection::partitions(client, &self.topics).await?;
         for topic in BTreeSet::from_iter(partitions.iter().map(|it| &*it.topic)) {
             check_trimmable(client, topic).await?;
+            let held = client.admin().held_partitions(topic).await?;
+            if let Some(partition) = held
+                .into_iter()
+                .map(|it| TopicPartition::new(topic, it))
+                .find(|it| partitions.contains(it))
+            {
+                return Err(CommandError::Failed(format!(
+                    "the records of {partition} cannot be deleted while the partition is held because the topic grows: \
+                     wait until `ottla topic describe {topic}` shows no hold, or name only other partitions"
+                )));
+            }
         }
         let starts = lookup_offsets(client, &partitions, OffsetSpec::Earliest).await;
         // The ends come first, so that a record that arrives meanwhile is not taken for an old one.

@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use ottla_client::offsets::positions::lookup_offsets;
 use ottla_client::text::timestamps::parse_timestamp;
 use ottla_client::{OffsetSpec, TopicPartition};
+use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::Offset;
 
@@ -46,12 +47,17 @@ impl DeleteRecordsAction {
         &self,
         visit: &PageRequest,
     ) -> Result<BTreeMap<TopicPartition, (Offset, Offset)>, PageError> {
-        let all = partitions_of(visible_topic(visit, &self.topic)?);
+        let topic = visible_topic(visit, &self.topic)?;
+        let (hold, all) = (PartitionHold::of(&topic.configs), partitions_of(topic));
         let partitions = BTreeSet::from_iter(
             all.filter(|it| self.partition.is_none_or(|number| number == it.partition)),
         );
         if partitions.is_empty() {
             return Err(PageError::invalid("The topic has no such partition."));
+        } else if hold.is_some_and(|hold| partitions.iter().any(|it| hold.holds(it.partition))) {
+            return Err(PageError::invalid(
+                "The topic is growing, and the records of its held partitions cannot be deleted yet. Wait until the hold ends, or choose another partition.",
+            ));
         } else if partitions.len() > PARTITIONS_MAX {
             return Err(PageError::invalid(
                 "The topic has too many partitions for this page. Choose one, or use `ottla topic trim`.",
