@@ -301,21 +301,22 @@ impl Pair {
         None
     }
 
-    /// The topics of the jobs are not tiered, so only the definitions come back.
+    /// The restored cluster has the records and the positions of the jobs, so they continue without repeating anything.
     fn restore_from_store(&mut self) -> Option<CopyMethod> {
+        self.state.check_results(&self.primary);
         let restored = self.state.restore_store_of(&self.primary);
         self.state
             .check_definitions(&restored, Some(CopyMethod::ObjectStore));
-        restored.site.wait_for("job describe acme.double", "paused");
-        restored.site.run("job resume acme.double");
-        restored.site.run("produce acme.in --value 21");
-        restored
-            .site
-            .run("produce acme.later --value due --delay 1s");
+        let site = &restored.site;
+        for job in ["acme.double", "forward.acme.later"] {
+            site.wait_for(&format!("job describe {job}"), "paused");
+            site.run(&format!("job resume {job}"));
+        }
+        site.run("produce acme.in --value 21");
+        site.run("produce acme.later --value due --delay 1s");
         for (topic, value) in [("acme.out", "42"), ("acme.now", "due")] {
-            eventually("the job continues", || {
-                restored.site.values(topic) == [value]
-            });
+            let expected = [self.primary.site.values(topic), vec![value.to_owned()]].concat();
+            eventually("the job continues", || site.values(topic) == expected);
         }
         None
     }

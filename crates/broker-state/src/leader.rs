@@ -13,7 +13,7 @@ use crate::partitions::OpenReplica;
 
 /// The leader of a partition, if it is known and alive.
 pub fn find_leader(broker: &BrokerContext, topic: &TopicImage, number: i32) -> Option<GroupLeader> {
-    let here = broker.partitions.find(topic.id, number).ok();
+    let here = broker.partitions.find_hosted(topic.id, number).ok();
     find_beside(here.as_ref(), broker, topic, number)
 }
 
@@ -23,7 +23,7 @@ pub fn find_serving_leader(
     topic: &TopicImage,
     number: i32,
 ) -> Option<GroupLeader> {
-    let here = broker.partitions.find(topic.id, number).ok();
+    let here = broker.partitions.find_hosted(topic.id, number).ok();
     let leader = find_beside(here.as_ref(), broker, topic, number)?;
     let cannot_serve = here.is_some_and(|replica| !replica.partition.can_serve_reads());
     (leader.node != broker.node_id || !cannot_serve).then_some(leader)
@@ -62,7 +62,7 @@ pub fn last_known(
         return (last.epoch, last.in_sync);
     }
     // It has had no leader since this broker started.
-    let here = broker.partitions.find(topic.id, number).ok();
+    let here = broker.partitions.find_hosted(topic.id, number).ok();
     let newest = here.and_then(|replica| replica.partition.log().state().last);
     let epoch = newest.map_or(LeaderEpoch::UNKNOWN, |frame| frame.term);
     (epoch, Arc::default())

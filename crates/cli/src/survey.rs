@@ -18,7 +18,7 @@ use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_protocol::extensions::delay_report::DelayReport;
 use ottla_protocol::extensions::placement::PlacementReport;
 use ottla_protocol::extensions::recovery::RecoveryReport;
-use ottla_protocol::extensions::store_report::StoreReport;
+use ottla_protocol::extensions::store_report::{BACKUP, StoreReport};
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
@@ -84,6 +84,8 @@ pub(crate) struct TopicLimits {
     pub(crate) retention_bytes: Option<u64>,
     pub(crate) segment_bytes: u64,
     pub(crate) is_compacted: bool,
+    /// Whether the topic is tiered or backed up.
+    pub(crate) is_in_store: bool,
 }
 
 impl SurveyArgs {
@@ -199,6 +201,9 @@ impl TopicLimits {
             retention_bytes: number("retention.bytes").filter(|_| deletes),
             segment_bytes: number("segment.bytes").unwrap_or(0),
             is_compacted: policy.contains("compact"),
+            is_in_store: ["remote.storage.enable", BACKUP]
+                .map(value)
+                .contains(&Some("true")),
         }
     }
 

@@ -9,6 +9,7 @@ use super::settings::MergedSettings;
 
 const URL: &str = "ottla.remote.url";
 const ENABLE: &str = "remote.log.storage.system.enable";
+const BACKUP: &str = "ottla.remote.backup";
 const RESTORE: &str = "ottla.remote.restore.cluster.id";
 
 /// `ottla.remote.*` and `remote.*`.
@@ -18,6 +19,7 @@ pub struct TieringSettings {
     pub restored_cluster_id: Option<String>,
     pub interval: Duration,
     pub lag_ms_max: i64,
+    pub backup_interval: Duration,
     pub delete_delay_ms: i64,
     pub copies_at_once: usize,
     pub copy_bytes_per_second: u64,
@@ -41,6 +43,13 @@ pub(super) fn tiering(
                  plugins"
             ));
         }
+        if settings.boolean(BACKUP) {
+            settings.reject(
+                BACKUP,
+                InvalidValueReason::OutOfRange("false unless ottla.remote.url is set"),
+                report,
+            );
+        }
         if restored_cluster_id.is_some() {
             settings.reject(
                 RESTORE,
@@ -56,6 +65,7 @@ pub(super) fn tiering(
         restored_cluster_id,
         interval: time(settings.number("remote.log.manager.task.interval.ms")),
         lag_ms_max: settings.number("ottla.remote.max.lag.ms"),
+        backup_interval: time(settings.number("ottla.remote.backup.interval.ms")),
         delete_delay_ms: settings.number("ottla.remote.delete.delay.ms"),
         copies_at_once: size(settings.number("remote.log.manager.copier.thread.pool.size")),
         copy_bytes_per_second: settings

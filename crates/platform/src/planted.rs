@@ -104,6 +104,14 @@ pub enum PlantedBug {
     DeclinedRequestCounts,
     /// A follower commits its whole log, beyond the entry that the leader has named.
     CommitBeyondMatching,
+    /// An increment of a backup is accepted although compaction has removed some of its records.
+    IncrementWithHole,
+    /// The log is compacted while a full copy of it is made.
+    FullCopyWithoutLock,
+    /// A partition is backed up before it is completely restored.
+    HalfRestoredBackedUp,
+    /// A round saves the offsets that groups have after the backups.
+    OffsetsReadAfterBackups,
 }
 
 impl PlantedBug {
@@ -126,7 +134,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 49] = [
+        pub const ALL: [PlantedBug; 53] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -176,6 +184,10 @@ mod sim {
             PlantedBug::AppendAfterHigherVote,
             PlantedBug::DeclinedRequestCounts,
             PlantedBug::CommitBeyondMatching,
+            PlantedBug::IncrementWithHole,
+            PlantedBug::FullCopyWithoutLock,
+            PlantedBug::HalfRestoredBackedUp,
+            PlantedBug::OffsetsReadAfterBackups,
         ];
 
         /// Whether it is active.
@@ -240,6 +252,10 @@ mod sim {
                 PlantedBug::AppendAfterHigherVote => "append-after-higher-vote",
                 PlantedBug::DeclinedRequestCounts => "declined-request-counts",
                 PlantedBug::CommitBeyondMatching => "commit-beyond-matching",
+                PlantedBug::IncrementWithHole => "increment-with-hole",
+                PlantedBug::FullCopyWithoutLock => "full-copy-without-lock",
+                PlantedBug::HalfRestoredBackedUp => "half-restored-backed-up",
+                PlantedBug::OffsetsReadAfterBackups => "offsets-read-after-backups",
             }
         }
     }

@@ -137,11 +137,14 @@ impl Cleaner {
         let mut dirtiest: Option<(Partition, CompactionNeed)> = None;
         let mut most: f64 = 0.0;
         for partition in partitions {
-            if !partition.log().is_cleaned() || self.is_busy(&partition) {
+            if !partition.log().is_cleaned()
+                || partition.is_half_restored()
+                || self.is_busy(&partition)
+            {
                 continue;
             }
             let of = partition.clone();
-            let stable_end = partition.watermarks().last_stable_offset;
+            let stable_end = partition.compactable_end();
             let looked = blocking(move || of.log().compaction_need(now_ms, stable_end)).await;
             let need = match looked.and_then(|need| need) {
                 Ok(Some(need)) => need,

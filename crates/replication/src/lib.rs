@@ -24,6 +24,7 @@
 //! - `groups` opens and closes replicas, as a `partition_spec` describes them.
 
 mod active_groups;
+mod backup_marks;
 mod cleaner;
 pub mod cluster;
 mod codec;

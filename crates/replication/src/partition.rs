@@ -443,7 +443,7 @@ impl Partition {
             self.log()
                 .advance_log_start(self.state.commits.high_watermark());
         }
-        if !self.is_leader() || self.is_held() {
+        if !self.is_leader() || self.is_held() || self.is_half_restored() {
             return Ok(None);
         }
         let state = self.state.clone();

@@ -131,7 +131,7 @@ impl Partition {
         leader_start: Option<Offset>,
     ) -> Result<Option<Offset>, RetentionError> {
         let (log, high_watermark) = (self.log().clone(), self.state.commits.high_watermark());
-        let expired = if self.state.is_held.load(Ordering::Acquire) {
+        let expired = if self.state.is_held.load(Ordering::Acquire) || self.is_half_restored() {
             None
         } else {
             blocking(move || log.retention_target(now_ms, high_watermark)).await??

@@ -99,6 +99,8 @@ pub struct AppendCondition {
     pub expected: Option<Box<ExpectedOffsets>>,
     /// The generation and phase that the log of a mirror must have. The batch is then appended as it is.
     pub mirror: Option<(i32, MirrorPhase)>,
+    /// The batch comes from a backup, so `LogAppendTime` does not give it a new timestamp.
+    pub keeps_timestamps: bool,
 }
 
 /// Why a frame from the leader is not appended. Nothing was changed.

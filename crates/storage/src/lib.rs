@@ -49,10 +49,10 @@ pub use frame::{CheckedFrame, Frame, RaftOnly, RaftOnlyError};
 pub use ids::{LogId, LogIndex, PartitionIdentity};
 pub use key_heads::{Expectation, ExpectedOffsets, KeyHash};
 pub use log::{
-    CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompletionCallback, Corruption,
-    DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError,
-    ReadSlices, RecoveryReport, RetentionHold, SegmentCheck, SegmentExtent, SegmentRepair,
-    TimestampOffset, is_corruption,
+    CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompactionPause,
+    CompletionCallback, Corruption, DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError,
+    LogState, OnCorruption, ReadError, ReadSlices, RecoveryReport, RetentionHold, SegmentCheck,
+    SegmentExtent, SegmentRepair, TimestampOffset, is_corruption,
 };
 pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};

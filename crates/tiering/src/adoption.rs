@@ -13,6 +13,7 @@ use ottla_replication::Partition;
 use ottla_storage::{RemoteChange, RemoteEdit, RemoteSegment};
 use tokio::time::timeout;
 
+use crate::backup::BackupDirectory;
 use crate::layout::{StoredName, VERSIONS_PER_RESTORE, generation, segment_key};
 use crate::leader::COMMIT_TIMEOUT;
 use crate::manifest::{list, read_manifest};
@@ -32,8 +33,8 @@ pub async fn check_segments(
     let left = list.segments_from(from.max(partition.watermarks().log_start_offset));
     let (page, rest) = left.split_at(left.len().min(CHECKS_PER_REQUEST_MAX));
     let check = |segment: RemoteSegment| async move {
-        let is_intact = is_stored(store, &segment, log.partition).await?;
-        io::Result::Ok((!is_intact).then(|| segment_key(segment.object, log.partition)))
+        let key = segment_key(segment.object, log.partition);
+        io::Result::Ok((!is_stored(store, &key, &segment).await?).then_some(key))
     };
     let checks = stream::iter(page.to_vec()).map(check);
     let missing: Vec<_> = checks.buffered(CHECKS_AT_ONCE).try_collect().await?;
@@ -49,6 +50,28 @@ pub async fn check_segments(
         log_end: partition.watermarks().high_watermark,
         newer_end,
     })
+}
+
+/// Checks whether the partition's backup in the store has records that its log lacks.
+pub async fn check_backup(store: &Store, partition: &Partition) -> io::Result<SegmentCheck> {
+    let newest = match BackupDirectory::of(partition.log())
+        .read_newest(store)
+        .await
+    {
+        // The leader replaces a damaged manifest with a full copy.
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+        newest => newest?.filter(|_| !partition.is_half_restored()),
+    };
+    let mut check = SegmentCheck {
+        log_end: partition.watermarks().high_watermark,
+        ..SegmentCheck::default()
+    };
+    if let Some(manifest) = newest
+        && !manifest.is_continued_by(partition).await?
+    {
+        check.newer_end = Some(manifest.end);
+    }
+    Ok(check)
 }
 
 /// Lets the remote list continue beyond all versions in the store. The store must be paused.

@@ -23,37 +23,89 @@ use crate::upload_window::UploadWindow;
 const PART_BYTES: usize = 8 * CHUNK_BYTES;
 const PARTS_AT_ONCE: usize = 3;
 
+/// Which batches an object gets.
+#[derive(Clone)]
+pub(crate) struct ObjectContent {
+    pub(crate) offsets: Range<Offset>,
+    /// The object ends before the chunk that would exceed this size.
+    pub(crate) bytes_max: u64,
+    /// Whether the upload is given up unless each offset has a record or a marker.
+    pub(crate) needs_every_offset: bool,
+}
+
+impl ObjectContent {
+    fn all_of(offsets: Range<Offset>) -> ObjectContent {
+        ObjectContent {
+            offsets,
+            bytes_max: u64::MAX,
+            needs_every_offset: false,
+        }
+    }
+}
+
+pub(crate) struct CopiedObject {
+    pub(crate) segment: RemoteSegment,
+    /// Whether an offset has neither a record nor a marker.
+    pub(crate) has_holes: bool,
+}
+
+/// What was read of the log for an object.
+struct ScannedBatches {
+    index: ObjectIndex,
+    end: Offset,
+    has_holes: bool,
+}
+
 impl Copier {
-    /// Returns once the store has confirmed the object, and its index was read back from where it has to be.
+    /// Uploads a segment of a tiered log.
     pub(crate) async fn copy(
         &self,
         partition: &Partition,
         object: ObjectId,
         end: Offset,
     ) -> io::Result<RemoteSegment> {
-        let number = partition.log().identity().partition;
+        let key = segment_key(object, partition.log().identity().partition);
+        let content = ObjectContent::all_of(object.base_offset..end);
+        let copied = self.copy_as(partition, key, object, &content).await?;
+        Ok(copied.expect("the object may have holes").segment)
+    }
+
+    /// Returns once the store has confirmed the object, and its index was read back from where it has to be. Returns
+    /// `None` if the content needs every offset, but the log has a hole.
+    pub(crate) async fn copy_as(
+        &self,
+        partition: &Partition,
+        key: String,
+        object: ObjectId,
+        content: &ObjectContent,
+    ) -> io::Result<Option<CopiedObject>> {
         let mut writer = ObjectWriter {
             store: self.store.clone(),
             window: Arc::clone(&self.upload_window),
-            key: segment_key(object, number),
+            key,
             part: Vec::new(),
             part_bytes: 0,
             upload: None,
             sending: JoinSet::new(),
         };
-        let written = self
-            .write(partition, object.base_offset..end, Some(&mut writer))
-            .await;
-        if written.is_err() {
-            writer.abort().await;
-        }
-        let index = written?;
+        let written = self.write(partition, content, Some(&mut writer)).await;
+        let ScannedBatches {
+            index,
+            end,
+            has_holes,
+        } = match written {
+            Ok(scanned) if !(scanned.has_holes && content.needs_every_offset) => scanned,
+            given_up => {
+                writer.abort().await;
+                return given_up.map(|_| None);
+            }
+        };
         let segment = index.describe(object, end, self.clock.now_ms())?;
-        if ObjectIndex::download(&self.store, &segment, number).await? != index {
+        if ObjectIndex::download(&self.store, &writer.key, &segment).await? != index {
             return Err(self.store.corrupt(&writer.key));
         }
         count(&self.store.stats().copied_bytes, segment.size_bytes);
-        Ok(segment)
+        Ok(Some(CopiedObject { segment, has_holes }))
     }
 
     /// Checks that a listed object is still in the store, and uploads it again if it is missing or its end is damaged.
@@ -68,12 +120,13 @@ impl Copier {
             segment.next_offset,
         );
         let key = segment_key(object, log.partition);
-        if is_stored(&self.store, segment, log.partition).await? {
+        if is_stored(&self.store, &key, segment).await? {
             return Ok(());
         }
         // The remote list has the sizes of the object, so only an equal one can replace it.
-        let index = self.write(partition, object.base_offset..end, None).await;
-        let again = index.and_then(|index| index.describe(object, end, segment.newest_ms));
+        let content = ObjectContent::all_of(object.base_offset..end);
+        let scanned = self.write(partition, &content, None).await;
+        let again = scanned.and_then(|it| it.index.describe(object, end, segment.newest_ms));
         if object.topic_id != log.topic_id || again.ok() != Some(*segment) {
             return Err(io::Error::other(format!(
                 "{key} is missing or damaged in the object store, and this broker cannot upload an identical \
@@ -92,9 +145,11 @@ impl Copier {
     async fn write(
         &self,
         partition: &Partition,
-        offsets: Range<Offset>,
+        content: &ObjectContent,
         mut writer: Option<&mut ObjectWriter>,
-    ) -> io::Result<ObjectIndex> {
+    ) -> io::Result<ScannedBatches> {
+        let offsets = content.offsets.clone();
+        let (mut end, mut has_holes) = (offsets.end, false);
         let (log, all) = (partition.log().clone(), offsets.clone());
         let mut index = ObjectIndex {
             chunks: Vec::new(),
@@ -105,9 +160,18 @@ impl Copier {
             let last = index.chunks.last();
             let (from, position) = last.map_or((offsets.start, 0), |it| (it.next_offset, it.end()));
             let reading = partition.clone();
-            let (chunk, slices) =
+            let (chunk, slices, is_dense) =
                 blocking(move || read_chunk(&reading, from..offsets.end, position)).await??;
-            if slices.is_empty() {
+            if position > 0 && !slices.is_empty() && chunk.end() > content.bytes_max {
+                end = from;
+                index.aborted.retain(|it| it.first_offset < end);
+                break;
+            }
+            has_holes |= !is_dense || slices.is_empty() && from < offsets.end;
+            if has_holes && content.needs_every_offset {
+                writer = None;
+                break;
+            } else if slices.is_empty() {
                 break;
             }
             index.chunks.push(chunk);
@@ -131,16 +195,20 @@ impl Copier {
             writer.write(index.encode()).await?;
             writer.finish().await?;
         }
-        Ok(index)
+        Ok(ScannedBatches {
+            index,
+            end,
+            has_holes,
+        })
     }
 }
 
-/// No slices at the end. Blocks.
+/// No slices at the end. Also returns whether the batches have a record or a marker at every offset. Blocks.
 fn read_chunk(
     partition: &Partition,
     offsets: Range<Offset>,
     position: u64,
-) -> io::Result<(Chunk, Vec<Bytes>)> {
+) -> io::Result<(Chunk, Vec<Bytes>, bool)> {
     let log = partition.log();
     let corrupt = || {
         partition.report_corruption();
@@ -162,15 +230,18 @@ fn read_chunk(
     let slices: Vec<Bytes> = read.slices.into_iter().map(|it| it.bytes).collect();
     // No checksum covers offset and leader epoch.
     let (epochs, mut next_offset) = (log.outline().epochs, read.first_offset);
+    let mut is_dense = slices.is_empty() || read.first_offset <= offsets.start;
     let chunk = Chunk::of(position, &slices, |batch: &Batch| {
         let header = &batch.header;
+        is_dense &= header.base_offset == next_offset
+            && i64::from(header.record_count) == header.next_offset() - header.base_offset;
         let begun = &epochs[..epochs.partition_point(|it| it.start_offset <= header.base_offset)];
         let epoch: Option<LeaderEpoch> = begun.last().map(|it| it.epoch);
         std::mem::replace(&mut next_offset, header.next_offset()) <= header.base_offset
             && epoch.is_none_or(|it| it == header.partition_leader_epoch)
     });
     let chunk = chunk.filter(|it| slices.is_empty() || it.next_offset == read.next_offset);
-    Ok((chunk.ok_or_else(corrupt)?, slices))
+    Ok((chunk.ok_or_else(corrupt)?, slices, is_dense))
 }
 
 /// Sends an object in one request or, if it is large, in parts.

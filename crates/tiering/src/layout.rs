@@ -5,13 +5,16 @@
 //! | `owners/GENERATION` | the id of a cluster and its proof; the highest generation is the owner |
 //! | `alive` | the time until which the owner counts as running |
 //! | `cluster` | its metadata |
-//! | `definitions/TOPIC_ID` | the name and configs of a tiered topic, which stay for a while after its deletion |
+//! | `definitions/TOPIC_ID` | the name and configs of a topic that is tiered or backed up, which stay for a while after its deletion |
 //! | `definitions/TOPIC_ID.deleted-TIME` | nothing: it marks that definition and the topic's manifests for deletion |
 //! | `offsets/PARTITION` | the committed offsets in a partition of `__consumer_offsets` |
 //! | `share-offsets/PARTITION` | the start offsets in a partition of `__share_group_state` |
 //! | `topics/TOPIC_ID/PARTITION/OFFSET-VERSION-NONCE.segment` | an [object](crate::object) |
 //! | `topics/TOPIC_ID/PARTITION/VERSION.manifest` | a segment snapshot with that version of the remote list |
 //! | `topics/TOPIC_ID/PARTITION/SEGMENT.deleted-TIME` | nothing: it marks that segment for deletion, at a time in ms |
+//! | `backups/TOPIC_ID/PARTITION/…` | the [backup](crate::backup) of a partition, with the same names; a version is the number of a manifest |
+//! | `backups/TOPIC_ID.deleted-TIME` | nothing: it marks the topic's backup for deletion |
+//! | `backups/offsets` | the offsets of groups and share groups that the backups have caught up with |
 
 use ottla_protocol::Offset;
 use ottla_storage::ObjectId;
@@ -25,6 +28,8 @@ pub const DEFINITIONS: &str = "v1/definitions";
 pub const OFFSETS: &str = "v1/offsets";
 pub const SHARE_OFFSETS: &str = "v1/share-offsets";
 pub const TOPICS: &str = "v1/topics";
+pub const BACKUPS: &str = "v1/backups";
+pub const BACKUP_OFFSETS: &str = "v1/backups/offsets";
 
 /// Each restore raises the versions of the remote lists by this much, beyond all that the lost cluster has used.
 pub const VERSIONS_PER_RESTORE: u64 = 1 << 32;
@@ -59,24 +64,38 @@ pub fn partition_directory(topic_id: Uuid, partition: i32) -> String {
     format!("{}/{partition}", topic_directory(topic_id))
 }
 
+pub fn backup_topic_directory(topic_id: Uuid) -> String {
+    format!("{BACKUPS}/{}", topic_id.simple())
+}
+
+pub fn backup_directory(topic_id: Uuid, partition: i32) -> String {
+    format!("{}/{partition}", backup_topic_directory(topic_id))
+}
+
 pub fn segment_key(object: ObjectId, partition: i32) -> String {
+    segment_in(&partition_directory(object.topic_id, partition), object)
+}
+
+pub fn backup_segment_key(object: ObjectId, partition: i32) -> String {
+    segment_in(&backup_directory(object.topic_id, partition), object)
+}
+
+fn segment_in(directory: &str, object: ObjectId) -> String {
     let ObjectId {
-        topic_id,
         base_offset,
         version,
         nonce,
+        ..
     } = object;
-    format!(
-        "{}/{base_offset:020}-{version:020}-{nonce:08x}.segment",
-        partition_directory(topic_id, partition)
-    )
+    format!("{directory}/{base_offset:020}-{version:020}-{nonce:08x}.segment")
 }
 
 pub fn manifest_key(topic_id: Uuid, partition: i32, version: u64) -> String {
-    format!(
-        "{}/{version:020}.manifest",
-        partition_directory(topic_id, partition)
-    )
+    manifest_in(&partition_directory(topic_id, partition), version)
+}
+
+pub(crate) fn manifest_in(directory: &str, version: u64) -> String {
+    format!("{directory}/{version:020}.manifest")
 }
 
 /// What a name in a partition's directory stands for.

@@ -39,6 +39,8 @@ pub struct TopicStatus {
 
 pub trait TopicCatalog: Send + Sync {
     fn status(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStatus>;
+    /// Whether a topic is being restored from the backup of this one.
+    fn is_restore_source(&self, topic_id: Uuid) -> StoreResult<'_, bool>;
     /// Whether this cluster owned the store when that was last checked.
     fn may_write(&self) -> bool;
     /// Changes when the store may no longer be as this broker has left it.
@@ -65,7 +67,9 @@ pub struct Copier {
     pub(crate) upload_window: Arc<UploadWindow>,
     pub(crate) settings: CopierSettings,
     /// Taken for each step, so that one partition holds up no other.
-    turns: Semaphore,
+    pub(crate) turns: Semaphore,
+    /// Taken for a whole full copy of a backup, during which the log is not compacted.
+    pub(crate) full_copies: Semaphore,
 }
 
 /// What a leader remembers between its visits.
@@ -99,6 +103,7 @@ impl Copier {
             upload_window: UploadWindow::new(),
             settings,
             turns: Semaphore::new(settings.partitions_at_once),
+            full_copies: Semaphore::new(settings.partitions_at_once.div_ceil(2)),
         }
     }
 

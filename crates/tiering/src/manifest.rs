@@ -17,8 +17,15 @@ pub(crate) async fn list(
     topic_id: Uuid,
     partition: i32,
 ) -> io::Result<Vec<(String, StoredName)>> {
-    let directory = partition_directory(topic_id, partition);
-    let names = store.list(&directory).await?.into_iter();
+    list_directory(store, topic_id, &partition_directory(topic_id, partition)).await
+}
+
+pub(crate) async fn list_directory(
+    store: &Store,
+    topic_id: Uuid,
+    directory: &str,
+) -> io::Result<Vec<(String, StoredName)>> {
+    let names = store.list(directory).await?.into_iter();
     Ok(names
         .filter_map(|name| {
             Some((

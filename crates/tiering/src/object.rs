@@ -18,7 +18,6 @@ use ottla_protocol::records::Batch;
 use ottla_storage::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
 use ottla_storage::{CompletedTransaction, ObjectId, RemoteSegment};
 
-use crate::layout::segment_key;
 use crate::store::Store;
 
 const MAGIC: [u8; 4] = *b"OTRS";
@@ -81,30 +80,24 @@ impl Chunk {
     }
 
     /// Its batches, checked.
-    pub async fn download(
-        self,
-        store: &Store,
-        segment: &RemoteSegment,
-        partition: i32,
-    ) -> io::Result<Bytes> {
-        let key = segment_key(segment.object, partition);
-        let bytes = store.get_range(&key, self.position..self.end()).await?;
+    pub async fn download(self, store: &Store, key: &str) -> io::Result<Bytes> {
+        let bytes = store.get_range(key, self.position..self.end()).await?;
         let checked = blocking(move || self.matches(&bytes).then_some(bytes)).await?;
-        checked.ok_or_else(|| store.corrupt(&key))
+        checked.ok_or_else(|| store.corrupt(key))
     }
 }
 
 /// Whether the store has the object of a listed segment, with the right size and an intact index.
 pub(crate) async fn is_stored(
     store: &Store,
+    key: &str,
     segment: &RemoteSegment,
-    partition: i32,
 ) -> io::Result<bool> {
-    let size = store.size(&segment_key(segment.object, partition)).await?;
+    let size = store.size(key).await?;
     if size != Some(segment.size_bytes + u64::from(segment.index_bytes)) {
         return Ok(false);
     }
-    match ObjectIndex::download(store, segment, partition).await {
+    match ObjectIndex::download(store, key, segment).await {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(false),
         checked => checked.map(|_| true),
     }
@@ -113,15 +106,14 @@ pub(crate) async fn is_stored(
 impl ObjectIndex {
     pub async fn download(
         store: &Store,
+        key: &str,
         segment: &RemoteSegment,
-        partition: i32,
     ) -> io::Result<ObjectIndex> {
-        let key = segment_key(segment.object, partition);
         let end = segment
             .size_bytes
             .saturating_add(segment.index_bytes.into());
-        let bytes = store.get_range(&key, segment.size_bytes..end).await?;
-        ObjectIndex::decode(&bytes).map_err(|_| store.corrupt(&key))
+        let bytes = store.get_range(key, segment.size_bytes..end).await?;
+        ObjectIndex::decode(&bytes).map_err(|_| store.corrupt(key))
     }
 
     /// Finds the index at the end of an object whose sizes no list records. `None` if there is no such object.

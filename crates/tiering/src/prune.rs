@@ -9,7 +9,9 @@ use ottla_protocol::extensions::store_command::PrunedDirectory;
 use ottla_storage::RemoteList;
 use uuid::Uuid;
 
-use crate::layout::{StoredName, definition_key, generation, topic_directory};
+use crate::layout::{
+    StoredName, backup_topic_directory, definition_key, generation, topic_directory,
+};
 use crate::manifest::list;
 use crate::store::Store;
 use crate::sweep::{SweepVerdict, verdict};
@@ -19,7 +21,7 @@ const DELETIONS_AT_ONCE: usize = 16;
 
 /// The objects in a partition's directory. List them *before* you ask who uses them, so that none is newer than the
 /// reply.
-pub struct PruneCandidates(Vec<(String, StoredName)>);
+pub struct PruneCandidates(pub(crate) Vec<(String, StoredName)>);
 
 impl PruneCandidates {
     pub async fn list(
@@ -80,19 +82,24 @@ impl PruneCandidates {
         }
         self.0.truncate(DELETIONS_PER_REQUEST_MAX);
         let summary = self.summary();
+        self.delete_all(store).await.map(|()| summary)
+    }
+
+    pub(crate) async fn delete_all(self, store: &Store) -> io::Result<()> {
         let keys: Vec<String> = self.0.into_iter().map(|(key, _)| key).collect();
         let deletions = stream::iter(keys).map(|key| async move { store.delete(&key).await });
-        deletions
-            .buffered(DELETIONS_AT_ONCE)
-            .try_collect::<()>()
-            .await?;
-        Ok(summary)
+        deletions.buffered(DELETIONS_AT_ONCE).try_collect().await
     }
 }
 
 /// Deletes the definition of a topic that the cluster does not know, once the topic has no other objects.
 pub async fn delete_unused_definition(store: &Store, topic_id: Uuid) -> io::Result<()> {
-    if store.list(&topic_directory(topic_id)).await?.is_empty() {
+    if store.list(&topic_directory(topic_id)).await?.is_empty()
+        && store
+            .list(&backup_topic_directory(topic_id))
+            .await?
+            .is_empty()
+    {
         store.delete(&definition_key(topic_id)).await?;
     }
     Ok(())

@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::cache::{Cache, CacheKey, Content, Reservation, Reserved};
+use crate::layout::segment_key;
 use crate::object::{Chunk, ObjectIndex};
 use crate::store::Store;
 use crate::throttle::Throttle;
@@ -178,12 +179,21 @@ impl RemoteReader {
         let error = match chunk {
             Some(chunk) => {
                 self.throttle.take(chunk.size_bytes as usize).await;
-                match chunk.download(&self.store, &segment, number).await {
+                match chunk
+                    .download(&self.store, &segment_key(segment.object, number))
+                    .await
+                {
                     Ok(bytes) => return Content::Chunk(Bytes::from_owner(memory.hold(bytes))),
                     Err(error) => error,
                 }
             }
-            None => match ObjectIndex::download(&self.store, &segment, number).await {
+            None => match ObjectIndex::download(
+                &self.store,
+                &segment_key(segment.object, number),
+                &segment,
+            )
+            .await
+            {
                 Ok(index) => return Content::Index(Arc::new(memory.hold(index))),
                 Err(error) => error,
             },

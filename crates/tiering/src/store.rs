@@ -43,6 +43,8 @@ pub struct StoreStats {
     pub errors: AtomicU64,
     pub copied_bytes: AtomicU64,
     pub fetched_bytes: AtomicU64,
+    /// The full copies among the backups of partitions.
+    pub full_copies: AtomicU64,
     pub deleted_objects: AtomicU64,
 }
 

@@ -179,9 +179,10 @@ impl StoredPartition {
             return Ok(());
         };
         // The restored log continues with a higher leader epoch than that of its last batch.
-        let index = ObjectIndex::download(store, last, self.partition).await?;
+        let key = segment_key(last.object, self.partition);
+        let index = ObjectIndex::download(store, &key, last).await?;
         if let Some(chunk) = index.chunks.last() {
-            let batches = Batches(chunk.download(store, last, self.partition).await?).flatten();
+            let batches = Batches(chunk.download(store, &key).await?).flatten();
             let term = batches
                 .map(|batch| batch.header.partition_leader_epoch)
                 .max();

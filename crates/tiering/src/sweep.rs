@@ -151,7 +151,7 @@ impl Copier {
         self.carry_out(steps).await
     }
 
-    async fn carry_out(&self, steps: Vec<SweepStep>) -> io::Result<()> {
+    pub(crate) async fn carry_out(&self, steps: Vec<SweepStep>) -> io::Result<()> {
         for step in steps {
             match step {
                 _ if !self.catalog.may_write() => break,
@@ -212,7 +212,7 @@ fn verdict_of_unlisted(
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum SweepStep {
+pub(crate) enum SweepStep {
     Mark(String),
     Delete(String),
 }
@@ -222,7 +222,7 @@ pub(crate) fn is_due(marked_ms: Option<i64>, now_ms: i64, delay_ms: i64) -> bool
 }
 
 /// What to do now, and in which order, with the names that the partition no longer needs.
-fn plan(
+pub(crate) fn plan(
     names: Vec<(String, StoredName)>,
     shared_below: Offset,
     now_ms: i64,

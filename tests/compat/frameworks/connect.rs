@@ -124,7 +124,7 @@ pub(super) struct ConnectWorker {
 }
 
 impl ConnectWorker {
-    fn prepare(bootstrap: &str, directory: &Path) -> ConnectWorker {
+    pub(super) fn prepare(bootstrap: &str, directory: &Path) -> ConnectWorker {
         let address = format!("127.0.0.1:{}", ports::free_port());
         let converter = "org.apache.kafka.connect.storage.StringConverter";
         let mut text = format!(

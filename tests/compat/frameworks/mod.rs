@@ -12,6 +12,7 @@ mod link_clients;
 mod link_streams;
 mod mirror_maker;
 mod read;
+mod store_restore;
 mod streams;
 mod tenant;
 
@@ -100,6 +101,11 @@ pub(crate) fn suite() -> Suite {
         ],
         "keys_stay_in_order_while_consumers_restart_during_a_doubling",
         growth::with_restarts,
+    );
+    suite.standalone_needing(
+        &[Requirement::JavaSuites, ottla_tests::s3::MINIO],
+        "applications_keep_their_state_when_all_disks_are_lost",
+        store_restore::run,
     );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite

@@ -186,6 +186,7 @@ impl LiveState {
         lost.site.run(&format!(
             "topic create last{new} -c remote.storage.enable=true"
         ));
+        lost.site.run("store backup");
         eventually(&json!([true, true, false]), || {
             let dump = offline(&["dump", &lost.store.url()]).run().stdout;
             let files = files_in(&lost.store.0.path().join("v1/offsets")).into_iter();
@@ -211,6 +212,7 @@ impl LiveState {
             .with_listener(SASL_LISTENER)
             .with("sasl.enabled.mechanisms", "SCRAM-SHA-512")
             .with_store(&store.url())
+            .with("ottla.remote.backup", "true")
             // After a crash, the session of the push subscription has to expire.
             .with("group.share.min.session.timeout.ms", "10000")
             .with("group.share.session.timeout.ms", "10000")

@@ -1,5 +1,7 @@
-//! Tiered storage, restores from the object store, and clones.
+//! Tiered storage, backups in and restores from the object store, and clones.
 
+mod backup_damage;
+pub(crate) mod backups;
 mod clones;
 mod tiered_directory;
 mod tiered_ownership;
@@ -18,6 +20,8 @@ pub(crate) fn suite() -> Suite {
     tiered_safety::add(&mut suite);
     tiered_ownership::add(&mut suite);
     tiered_topic_restore::add(&mut suite);
+    backups::add(&mut suite);
+    backup_damage::add(&mut suite);
     clones::add(&mut suite);
     suite
 }

@@ -31,7 +31,7 @@ pub(crate) fn add(suite: &mut Suite) {
 }
 
 pub(crate) fn owner_of(store: &DirectoryStore) -> String {
-    let first = json_lines(&offline(&["dump", &store.url(), "--json"]).succeed()).remove(0);
+    let first = json_lines(&offline(&["dump", &store.url(), "--json"]).run()).remove(0);
     first["cluster_id"].as_str().expect("an id").to_owned()
 }
 

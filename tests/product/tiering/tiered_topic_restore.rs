@@ -69,7 +69,10 @@ fn tiered_topic_is_restored_after_its_deletion_and_outlives_the_delay() {
         ("other --yes", "Besides the existing topics, it has"),
         ("t --as a/b --yes", "a/b"),
         ("t --yes -c cleanup.policy=compact", "compacted"),
-        ("t --yes -c remote.storage.enable=false", "always tiered"),
+        (
+            "t --yes -c remote.storage.enable=false",
+            "tiered only if its source was",
+        ),
     ] {
         restore(line).fail().expect_error_text(reason);
     }

@@ -48,7 +48,7 @@ async fn repeat(
         {
             let open = (0..)
                 .take(topic.partitions.len())
-                .filter_map(|it| partitions.find(topic.id, it).ok());
+                .filter_map(|it| partitions.find_hosted(topic.id, it).ok());
             replicas.extend(open.map(|it| (it.partition, topics.contains(&topic.id))));
         }
         drop(image);

@@ -27,6 +27,7 @@ use crate::growth::{self, GrowthQuestion};
 use crate::metadata_cache::MetadataCache;
 use crate::recovery::{RecoveryService, SurvivorRequest};
 use crate::shard::ShardHandle;
+use crate::tiering::{BackupQuestion, answer_backup_question};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ControllerRequest {
@@ -47,6 +48,8 @@ pub(crate) enum ControllerRequest {
     Recovery(SurvivorRequest),
     /// The controller asks a broker about a topic that grows.
     Growth(GrowthQuestion),
+    /// The controller asks a broker about its backups, or is asked for a round of them.
+    Backup(BackupQuestion),
 }
 
 /// A reply, and the end of the metadata log that an image has to cover to show its effect.
@@ -114,6 +117,7 @@ impl PeerRequestHandler for ControllerService {
                     .boxed();
             }
             Ok(ControllerRequest::Growth(question)) => return self.growth(question),
+            Ok(ControllerRequest::Backup(question)) => return self.backup(question),
             Ok(ControllerRequest::Recovery(request)) => {
                 return self.recovery.handle_survivor_request(request);
             }
@@ -138,6 +142,16 @@ impl ControllerService {
         let broker = self.load_reporter.broker();
         Box::pin(async move {
             let answer = growth::answer(&broker.ok_or(PeerError::Unavailable)?, question).await;
+            let encoded = serde_json::to_vec(&answer.ok_or(PeerError::Unavailable)?);
+            encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
+        })
+    }
+
+    fn backup(&self, question: BackupQuestion) -> ResponseFuture {
+        let broker = self.load_reporter.broker();
+        Box::pin(async move {
+            let answer =
+                answer_backup_question(&broker.ok_or(PeerError::Unavailable)?, question).await;
             let encoded = serde_json::to_vec(&answer.ok_or(PeerError::Unavailable)?);
             encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
         })

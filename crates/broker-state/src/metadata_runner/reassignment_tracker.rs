@@ -48,7 +48,7 @@ impl ReassignmentTracker {
     /// Partitions led here whose members are the wanted ones.
     fn completed_here(&self, image: &MetadataImage) -> Vec<CompleteReassignment> {
         let settled = image.moving().filter_map(|(topic, number, partition)| {
-            let replica = self.partitions.find(topic.id, number).ok()?;
+            let replica = self.partitions.find_hosted(topic.id, number).ok()?;
             let leader_epoch = replica.partition.leading_epoch()?;
             let held_by = partition.target_voters();
             let is_held = replica

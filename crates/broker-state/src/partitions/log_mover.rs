@@ -96,7 +96,7 @@ impl LogMover {
                 self.requested.notified().await;
                 continue;
             };
-            if let Ok(replica) = self.partitions.find(id.0, id.1) {
+            if let Ok(replica) = self.partitions.find_hosted(id.0, id.1) {
                 let name = replica.partition.log().name().into_owned();
                 let directory = self.directories[target].path().display().to_string();
                 match self.move_log(id, replica.partition, target).await {

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use ottla_metadata::config::backup_source;
 use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::Configs;
 use ottla_metadata::reconcile::{self, ReconcileAction, ReplicaId};
@@ -126,7 +127,21 @@ impl ReplicaManager {
         }
     }
 
+    /// A replica that is half restored from a backup counts as not open yet, so that clients retry and jobs wait.
     pub fn find(
+        &self,
+        topic_id: TopicId,
+        partition: i32,
+    ) -> Result<OpenReplica, ReplicaUnavailable> {
+        let replica = self.find_hosted(topic_id, partition)?;
+        if replica.partition.is_half_restored() {
+            return Err(ReplicaUnavailable::NotHosted);
+        }
+        Ok(replica)
+    }
+
+    /// Like [`find`](Self::find), for callers that look after the replica and do not use its records.
+    pub fn find_hosted(
         &self,
         topic_id: TopicId,
         partition: i32,
@@ -362,6 +377,7 @@ impl ReplicaManager {
             config: settings.log_config().clone(),
         };
         let partition = self.groups.open(spec).await?;
+        partition.set_restored_end(self.restored_end(described));
         let hold = PartitionHold::of(&described.configs);
         partition.set_held(hold.is_some_and(|it| it.holds(described.id.partition)));
         partition
@@ -379,7 +395,7 @@ impl ReplicaManager {
         self.close_in_failed_directories().await;
         for id in self.to_reopen(after) {
             let (topic_id, partition) = id;
-            if let Ok(replica) = self.find(topic_id, partition) {
+            if let Ok(replica) = self.find_hosted(topic_id, partition) {
                 self.close_stopped(id, replica.partition).await;
             } else if self.open_again(id).await.is_err() {
                 return Some(id);
@@ -518,6 +534,16 @@ impl ReplicaManager {
         hosted.described.paced = paced;
     }
 
+    /// The offset at which the replica's restore from a backup is complete. A witness has no records to restore.
+    fn restored_end(&self, described: &reconcile::LocalReplica) -> Option<Offset> {
+        self.foundations.as_ref()?;
+        backup_source(&described.configs)?;
+        described
+            .topic_origin
+            .as_ref()?
+            .end_offset(described.id.partition)
+    }
+
     fn configure(&self, topic_id: TopicId, partitions: i32, configs: &Arc<Configs>) {
         let mut settings = None;
         let hold = PartitionHold::of(configs);
@@ -532,6 +558,9 @@ impl ReplicaManager {
                     || Arc::new((self.resolve)(configs).of_topic(&hosted.described.id.topic));
                 let settings = Arc::clone(settings.get_or_insert_with(resolve));
                 replica.partition.set_config(settings.log_config().clone());
+                replica
+                    .partition
+                    .set_restored_end(self.restored_end(&hosted.described));
                 replica
                     .partition
                     .set_held(hold.as_ref().is_some_and(|it| it.holds(number)));

@@ -24,7 +24,9 @@ use ottla_storage::codec::{
 use ottla_tiering::Store;
 use ottla_tiering::layout::{CLUSTER, OFFSETS};
 
+use super::dependents::{DependentGroups, add_dependent};
 use super::restored_configs::saved_defaults;
+use super::service::TieredStorage;
 use crate::context::BrokerContext;
 use crate::groups::committed_offsets;
 
@@ -70,14 +72,41 @@ pub(super) async fn write_metadata(
     write(store, CLUSTER, records).await
 }
 
-pub(super) async fn write_offsets(store: &Store, broker: &BrokerContext) -> io::Result<()> {
+/// Saves the offsets of the groups and share groups that this broker coordinates, if it may write to the store.
+pub(super) async fn save_offsets(
+    broker: &BrokerContext,
+    tiering: &TieredStorage,
+) -> io::Result<()> {
+    let (_turn, _writing) = (tiering.offsets_turn.lock().await, tiering.begin_write());
+    if !tiering.is_writable() {
+        return Ok(());
+    }
+    let of_groups = write_offsets(broker, tiering).await;
+    of_groups.and(super::share_offsets::write(&tiering.store, broker).await)
+}
+
+async fn write_offsets(broker: &BrokerContext, tiering: &TieredStorage) -> io::Result<()> {
+    let (image, defaults) = (
+        broker.metadata_cache.current(),
+        broker.dynamic_config.topic_defaults(),
+    );
+    let lacking = image
+        .topics()
+        .filter(|it| !it.is_tiered() && !defaults.configs.is_backed_up(it));
+    let (lacking, mut dependents) = (
+        lacking.map(|it| &*it.name).collect(),
+        DependentGroups::new(),
+    );
     for ((_, number), shard) in broker.groups.coordinators.loaded_shards().0 {
-        let name = format!("{OFFSETS}/{number}");
         let Some(groups) = committed_offsets(&shard.handle).await else {
             continue;
         };
-        let mut items = Vec::new();
+        let mut commits = Vec::new();
         for (group, topics) in groups {
+            let read = topics
+                .iter()
+                .filter_map(|it| Some(&*image.topic(&it.name)?.name));
+            add_dependent(&mut dependents, &lacking, &group.group_id, read);
             for (topic, committed) in topics
                 .iter()
                 .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
@@ -87,29 +116,48 @@ pub(super) async fn write_offsets(store: &Store, broker: &BrokerContext) -> io::
                     topic: topic.name.clone(),
                     partition: committed.partition,
                 };
-                let value = Some(OffsetCommitValue {
+                let value = OffsetCommitValue {
                     offset: committed.offset,
                     leader_epoch: LeaderEpoch::UNKNOWN,
                     metadata: committed.metadata.clone(),
                     commit_timestamp_ms: 0,
                     expire_timestamp_ms: None,
                     topic_id: topic.topic_id,
-                });
-                let encoded = group_record::encode(&GroupRecord::OffsetCommit { key, value });
-                items.extend([encoded.key, encoded.value].map(Option::unwrap_or_default));
+                };
+                commits.push((key, value));
             }
         }
-        write(store, &name, items).await?;
+        write(
+            &tiering.store,
+            &format!("{OFFSETS}/{number}"),
+            commit_items(commits).collect(),
+        )
+        .await?;
     }
+    tiering.problems.lock().dependent_groups = dependents;
     Ok(())
 }
 
+pub(super) fn commit_items(
+    commits: impl IntoIterator<Item = (OffsetCommitKey, OffsetCommitValue)>,
+) -> impl Iterator<Item = Vec<u8>> {
+    commits.into_iter().flat_map(|(key, value)| {
+        let encoded = group_record::encode(&GroupRecord::OffsetCommit {
+            key,
+            value: Some(value),
+        });
+        [encoded.key, encoded.value].map(Option::unwrap_or_default)
+    })
+}
+
 pub(super) async fn write(store: &Store, key: &str, items: Vec<Vec<u8>>) -> io::Result<()> {
+    store.put_if_changed(key, encode(&items)).await
+}
+
+pub(super) fn encode(items: &[Vec<u8>]) -> Bytes {
     let mut body = BytesMut::new();
-    put_list(&mut body, &items, |to, item| put_bytes(to, item));
-    store
-        .put_if_changed(key, encode_envelope(MAGIC, VERSION, &body))
-        .await
+    put_list(&mut body, items, |to, item| put_bytes(to, item));
+    encode_envelope(MAGIC, VERSION, &body)
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<Vec<Bytes>, MalformedData> {
@@ -138,15 +186,18 @@ pub(super) async fn read_offsets(
         .get(&format!("{OFFSETS}/{partition}"), decode)
         .await?
         .unwrap_or_default();
+    decode_commits(&items).ok_or_else(|| {
+        io::Error::other(format!(
+            "{OFFSETS}/{partition} was written by a newer version of Ottla"
+        ))
+    })
+}
+
+pub(super) fn decode_commits(items: &[Bytes]) -> Option<Vec<(OffsetCommitKey, OffsetCommitValue)>> {
     let commits = items.as_chunks().0.iter().map(|[key, value]| {
         match group_record::decode(Some(key), Some(value)) {
-            Ok(Some(GroupRecord::OffsetCommit {
-                key,
-                value: Some(value),
-            })) => Ok((key, value)),
-            _ => Err(io::Error::other(format!(
-                "{OFFSETS}/{partition} was written by a newer version of Ottla"
-            ))),
+            Ok(Some(GroupRecord::OffsetCommit { key, value })) => Some((key, value?)),
+            _ => None,
         }
     });
     commits.collect()

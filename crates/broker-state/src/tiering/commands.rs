@@ -15,11 +15,13 @@ use ottla_protocol::extensions::store_command::{
     StoredOwner,
 };
 use ottla_replication::Partition;
-use ottla_tiering::layout::topic_directory;
+use ottla_tiering::backup::{BackupDirectory, list_topics};
+use ottla_tiering::layout::{backup_topic_directory, topic_directory};
 use ottla_tiering::prune::{PruneCandidates, delete_unused_definition};
 use ottla_tiering::{adoption, owner};
 use serde::Serialize;
 
+use super::backups::request_round;
 use super::ownership::{FoundOwner, alter, latest_image, object_use, write_proof};
 use super::proof::OwnerVerdict;
 use super::service::{TieredStorage, WriteInProgress};
@@ -73,7 +75,12 @@ enum DirectoryUse {
 
 fn use_of(image: &MetadataImage, id: DirectoryId) -> DirectoryUse {
     match image.topic_by_id(id.topic_id) {
-        Some(topic) if uses_store(topic) && topic.partition(id.partition).is_some() => {
+        Some(topic) if id.is_backup && topic.partition(id.partition).is_some() => {
+            DirectoryUse::Used
+        }
+        Some(topic)
+            if !id.is_backup && uses_store(topic) && topic.partition(id.partition).is_some() =>
+        {
             DirectoryUse::Used
         }
         None if image.has_recorded_deletion(id.topic_id) => DirectoryUse::Deleted,
@@ -83,7 +90,7 @@ fn use_of(image: &MetadataImage, id: DirectoryId) -> DirectoryUse {
 
 #[derive(Clone, Copy)]
 pub(super) struct StoreCommands<'a> {
-    pub(super) broker: &'a BrokerContext,
+    pub(super) broker: &'a Arc<BrokerContext>,
     pub(super) tiering: &'a TieredStorage,
 }
 
@@ -94,6 +101,24 @@ impl<'a> StoreCommands<'a> {
             StoreCommand::Describe => json(self.describe().await?),
             StoreCommand::ListDirectories => json(self.list_directories().await?),
             StoreCommand::Pause => json(alter(self.broker, AlterStore::SetPaused(true)).await?),
+            StoreCommand::CheckSegments { directory, .. } if directory.is_backup => {
+                json(adoption::check_backup(store, &self.led(directory).await?).await?)
+            }
+            // The leader keeps a backup that its log does not continue.
+            StoreCommand::Supersede(directory) if directory.is_backup => json(()),
+            StoreCommand::BackUp { since_ms } => json(request_round(self.broker, since_ms).await?),
+            StoreCommand::DescribeRestore(name) => {
+                let image = self.broker.metadata_cache.current();
+                json(
+                    image
+                        .topic(&name)
+                        .map(|topic| self.broker.restore_progress(topic))
+                        .unwrap_or_default(),
+                )
+            }
+            StoreCommand::Prune { directory, dry_run } if directory.is_backup => {
+                json(self.prune_backup(directory, dry_run).await?)
+            }
             StoreCommand::CheckSegments { directory, from } => {
                 json(adoption::check_segments(store, &self.led(directory).await?, from).await?)
             }
@@ -167,12 +192,29 @@ impl<'a> StoreCommands<'a> {
 
     async fn list_directories(self) -> io::Result<Vec<StoreDirectory>> {
         let store = &self.tiering.store;
-        let listings = stream::iter(topics_in_store(store).await?).map(|topic_id| async move {
-            let names = store.list(&topic_directory(topic_id.0)).await?;
+        let backups = list_topics(store)
+            .await?
+            .into_keys()
+            .map(|id| (TopicId(id), true));
+        let topics = Vec::from_iter(
+            topics_in_store(store)
+                .await?
+                .into_iter()
+                .map(|id| (id, false))
+                .chain(backups),
+        );
+        let listings = stream::iter(topics).map(|(topic_id, is_backup)| async move {
+            let path = if is_backup {
+                backup_topic_directory
+            } else {
+                topic_directory
+            };
+            let names = store.list(&path(topic_id.0)).await?;
             let numbers = names.iter().filter_map(|name| name.parse().ok());
             io::Result::Ok(Vec::from_iter(numbers.map(|partition| DirectoryId {
                 topic_id,
                 partition,
+                is_backup,
             })))
         });
         let mut ids =
@@ -183,6 +225,7 @@ impl<'a> StoreCommands<'a> {
             ids.extend(numbers.map(|partition| DirectoryId {
                 topic_id,
                 partition,
+                is_backup: false,
             }));
         }
         let (mut directories, mut names) = (Vec::new(), BTreeMap::<TopicId, Option<String>>::new());
@@ -214,7 +257,10 @@ impl<'a> StoreCommands<'a> {
 
     /// The partition, if this broker leads it.
     async fn led(self, id: DirectoryId) -> io::Result<Partition> {
-        if let Ok(replica) = self.broker.partitions.find(id.topic_id, id.partition)
+        if let Ok(replica) = self
+            .broker
+            .partitions
+            .find_hosted(id.topic_id, id.partition)
             && replica.partition.confirm_leadership().await
         {
             return Ok(replica.partition);
@@ -264,6 +310,40 @@ impl<'a> StoreCommands<'a> {
                  claimed it at the same time",
             )),
         }
+    }
+
+    /// Deletes the kept backups of a partition, or the whole backup of one that the cluster does not know.
+    async fn prune_backup(self, id: DirectoryId, dry_run: bool) -> io::Result<PrunedDirectory> {
+        let _writing = self.begin_write().await?;
+        let (store, directory) = (
+            &self.tiering.store,
+            BackupDirectory {
+                topic_id: id.topic_id.0,
+                partition: id.partition,
+            },
+        );
+        let candidates = directory.prune_candidates(store).await?;
+        let image = latest_image(self.broker).await?;
+        let pruned = match use_of(&image, id) {
+            _ if image
+                .backup_restores()
+                .any(|(_, source)| source == id.topic_id) =>
+            {
+                return Ok(PrunedDirectory::default());
+            }
+            DirectoryUse::Deleted => return Ok(PrunedDirectory::default()),
+            DirectoryUse::Used => directory.prune_kept(store, dry_run).await?,
+            DirectoryUse::Unused if dry_run => candidates.summary(),
+            DirectoryUse::Unused => candidates.delete_some(store).await?,
+        };
+        if !dry_run && pruned.objects > 0 {
+            tracing::warn!(target: LOGGER, directory = %id, objects = pruned.objects, "An administrator has pruned objects");
+            // The leader reads the newest manifest again.
+            self.tiering.raise_revision();
+        } else if !dry_run && image.topic_by_id(id.topic_id).is_none() {
+            delete_unused_definition(store, id.topic_id.0).await?;
+        }
+        Ok(pruned)
     }
 
     async fn prune(self, id: DirectoryId, dry_run: bool) -> io::Result<PrunedDirectory> {

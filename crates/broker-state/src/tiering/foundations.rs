@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_group_coordinator::machine::GroupStateMachine;
 use ottla_group_coordinator::record::GroupRecord;
-use ottla_metadata::config::MirrorConfig;
+use ottla_metadata::config::{MirrorConfig, backup_source};
 use ottla_metadata::image::TopicOrigin;
 use ottla_metadata::reconcile::{LocalReplica, ReplicaOrigin};
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
@@ -19,13 +19,17 @@ use ottla_protocol::{LeaderEpoch, NodeId, Offset};
 use ottla_replication::cluster::Cluster;
 use ottla_replication::{Partition, encode_members};
 use ottla_share::state::ShareStateMachine;
-use ottla_storage::{LogDirSet, LogFoundation, LogId, LogIndex, PartitionIdentity};
+use ottla_storage::{
+    LogDirSet, LogFoundation, LogId, LogIndex, PartitionIdentity, SegmentSnapshot,
+};
+use ottla_tiering::backup::{BackupDirectory, BackupManifest};
 use ottla_tiering::layout::VERSIONS_PER_RESTORE;
 use ottla_tiering::{StoredPartition, UnlistedSegments, owner};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
+use super::backups::UNKNOWN_END;
 use super::checkpoint::read_offsets;
 use super::service::{STORE_TIMEOUT, TieredStorage, required};
 use super::{share_offsets, stored_partition};
@@ -294,7 +298,9 @@ impl Foundations {
             })
             .await?;
         let mut start = log.manifest;
-        if start.next_offset < new.end {
+        let is_loaded = backup_source(&new.replica.configs).is_some()
+            && prepare_for_backup(tiering, new, &mut start).await?;
+        if !is_loaded && start.next_offset < new.end {
             return Err(io::Error::other(
                 "the partition's manifest (its list of segments) is missing from the object store or out of \
                  date",
@@ -310,6 +316,12 @@ impl Foundations {
                 &share_offsets::state_records(saved, &image, now_ms),
                 now_ms,
             )
+        } else if start.remote.version == 0
+            && !topic.is_tiered()
+            && backup_source(&new.replica.configs).is_some()
+        {
+            // A version above 0 would make the leader look for segments that the topic never had.
+            Vec::new()
         } else {
             let restores = owner.map_or(0, |it| it.generation);
             let version = &mut Arc::make_mut(&mut start.remote).version;
@@ -377,6 +389,34 @@ impl Foundations {
         records.extend(share_offsets::group_records(shared, &image, now_ms));
         Ok(batches::<GroupStateMachine>(&records, now_ms))
     }
+}
+
+/// Returns whether the leader will load the partition from a backup. If so, `start` becomes the beginning of that.
+async fn prepare_for_backup(
+    tiering: &TieredStorage,
+    new: &NewLog<'_>,
+    start: &mut SegmentSnapshot,
+) -> io::Result<bool> {
+    let directory = BackupDirectory {
+        topic_id: new.replica.id.topic_id.0,
+        partition: new.replica.id.partition,
+    };
+    let plan = if new.end == UNKNOWN_END {
+        Some(BackupManifest::default())
+    } else {
+        match tiering
+            .run(|store| async move { directory.read_newest(&store).await })
+            .await
+        {
+            Err(error)
+                if error.kind() == ErrorKind::InvalidData && start.next_offset >= new.end =>
+            {
+                None
+            }
+            newest => newest?.filter(|it| it.is_restore_plan && it.end == new.end),
+        }
+    };
+    Ok(plan.inspect(|plan| plan.begin_log(start)).is_some())
 }
 
 fn batches<M: LoggedStateMachine>(records: &[M::Record], now_ms: i64) -> Vec<Batch> {

@@ -5,13 +5,16 @@
 //! - `service` is what handlers read through, and `task` writes to the store. Both report their `status`.
 //! - `access` decides whether this broker may write to the store, from the `ownership` of the store and its `proof`.
 //! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
+//! - `backups` keeps copies of the topics that are not tiered. `dependents` finds the groups that need topics without one.
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
 //! - `commands` carries out `ottla store`. `topic_restore` brings back one topic, from its `topic_definition`.
 //! - `foundations` creates the logs that do not begin empty.
 
 mod access;
+mod backups;
 mod checkpoint;
 mod commands;
+mod dependents;
 mod foundations;
 mod ownership;
 mod proof;
@@ -25,6 +28,8 @@ mod task;
 mod topic_definition;
 mod topic_restore;
 
+pub use backups::SavedRound;
+pub(crate) use backups::{BackupQuestion, answer as answer_backup_question};
 pub use checkpoint::read_metadata;
 pub use commands::run_command;
 pub use foundations::Foundations;

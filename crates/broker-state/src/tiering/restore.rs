@@ -1,7 +1,8 @@
 //! Restores a lost cluster from its object store, while the new one starts. The controller does it, and every step can be
-//! repeated by the next one. No records are copied: the partitions begin with the remote lists of their manifests.
+//! repeated by the next one. No records are copied yet: tiered partitions begin with the remote lists of their manifests,
+//! and the leaders of the others load their [backups](super::backups) afterwards.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,9 @@ use ottla_tiering::{Store, owner};
 use tokio::time::{Instant, sleep};
 
 use super::LOGGER;
+use super::backups::{GroupOffsets, SavedRound, StoredBackups, TopicBackup, align_offsets};
 use super::checkpoint::read_metadata;
+use super::dependents::{DependentGroups, add_dependent};
 use super::ownership::alter;
 use super::restored_configs::RestoreDefaults;
 use super::stored_topic::StoredTopic;
@@ -133,20 +136,28 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     }
     let old = read_metadata(store).await?;
     let defaults = RestoreDefaults::new(&old, &broker.dynamic_config.topic_defaults().configs);
+    let (now_ms, backups) = (broker.clock.now_ms(), read_backups(store, &old).await?);
     // The offsets come last, as they are cut back to the ends of the topics.
-    let topics: Vec<_> = old
-        .topics()
-        .filter(|it| !is_internal(&it.name))
-        .chain(old.topic(SHARE_GROUP_STATE))
-        .chain(old.topic(CONSUMER_OFFSETS))
-        .collect();
-    let now_ms = broker.clock.now_ms();
+    let internal = Vec::from_iter(
+        [SHARE_GROUP_STATE, CONSUMER_OFFSETS]
+            .iter()
+            .filter_map(|it| old.topic(it)),
+    );
+    let topics = Vec::from_iter(old.topics().filter(|it| !is_internal(&it.name)));
+    let restore = ClusterRestore {
+        broker,
+        store,
+        old: &old,
+        defaults,
+        backups,
+        brokers,
+        count: topics.len() + internal.len(),
+    };
     if owner_id != ours {
         // A store that cannot be restored is left as it is.
-        tracing::info!(target: LOGGER, topics = topics.len(), "Checking the object store before the restore");
-        for topic in topics {
-            let checked = StoredTopic::read(store, &old, topic, &defaults, now_ms).await;
-            checked.map_err(|error| of_topic(topic, &error))?;
+        tracing::info!(target: LOGGER, topics = restore.count, "Checking the object store before the restore");
+        for topic in topics.into_iter().chain(internal) {
+            restore.read(topic).await?;
         }
         // Before the claim: an owner that is not being restored would overwrite the saved metadata.
         alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
@@ -154,29 +165,140 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     }
     alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
     import_records(broker, &old).await?;
-    for (done, topic) in topics.iter().enumerate() {
-        if image.topic_by_id(topic.id).is_none() {
-            let stored = StoredTopic::read(store, &old, topic, &defaults, now_ms).await;
-            let stored = stored.map_err(|error| of_topic(topic, &error))?;
-            let creation = AlterStore::RestoreTopic {
-                topic: stored.spec(brokers),
-                origin: stored.origin(),
-                defaults: broker.dynamic_config.topic_defaults(),
-            };
-            alter(broker, creation)
-                .await
-                .map_err(|error| of_topic(topic, &error))?;
-            stored.log_restored(&defaults, done + 1, topics.len());
-        }
+    let (mut starts, mut empty, mut has_backups) = (BTreeMap::new(), BTreeSet::new(), false);
+    for (number, topic) in (1..).zip(&topics) {
+        let stored = restore.create(topic, number).await?;
+        starts.extend(
+            (0..)
+                .zip(&stored.partitions)
+                .map(|(index, it)| ((topic.id, index), it.start)),
+        );
+        empty.extend(stored.is_left_empty().then_some(&*topic.name));
+        has_backups |= stored.backup.is_some();
     }
+    if internal.iter().any(|it| image.topic_by_id(it.id).is_none()) && has_backups {
+        align_offsets(store, &old, restore.backups.round.as_ref(), &starts, now_ms).await?;
+    }
+    for (number, topic) in (topics.len() + 1..).zip(internal) {
+        restore.create(topic, number).await?;
+    }
+    restore.log_empty_topics(&empty).await?;
     alter(broker, AlterStore::SetState(StoreState::Claimed)).await?;
-    tracing::warn!(
-        target: LOGGER,
+    let advice = if has_backups {
+        "The cluster is restored, and the leaders now load the topics that have backups; `ottla cluster health` shows \
+         their progress. Before you start applications, delete the local state of Kafka Streams and rewind the source \
+         connectors of Kafka Connect. The output of an application may be missing from tiered topics; in that case, \
+         rewind its consumer group with `ottla group reset-offsets`"
+    } else {
         "The restore is complete, but each topic was restored to a different point in time, so an \
          application's output may be missing for input that it has already consumed. In that case, rewind its \
          consumer group with `ottla group reset-offsets` before you start the application"
-    );
+    };
+    tracing::warn!(target: LOGGER, "{advice}");
     Ok(())
+}
+
+async fn read_backups(store: &Store, old: &MetadataImage) -> io::Result<StoredBackups> {
+    if !old.has_used_backups() {
+        return Ok(StoredBackups::default());
+    }
+    let round = SavedRound::read(store).await.map_err(|error| match error.kind() {
+        ErrorKind::InvalidData => io::Error::other(format!(
+            "{error}; if it is damaged, move it out of the store, and groups get their last saved offsets instead"
+        )),
+        _ => error,
+    })?;
+    StoredBackups::list(store, round).await
+}
+
+/// One attempt of the controller.
+struct ClusterRestore<'a> {
+    broker: &'a BrokerContext,
+    store: &'a Store,
+    old: &'a MetadataImage,
+    defaults: RestoreDefaults,
+    backups: StoredBackups,
+    brokers: usize,
+    /// The number of topics.
+    count: usize,
+}
+
+impl<'a> ClusterRestore<'a> {
+    async fn read(&self, topic: &'a TopicImage) -> io::Result<StoredTopic<'a>> {
+        let now_ms = self.broker.clock.now_ms();
+        let stored = StoredTopic::read(
+            self.store,
+            self.old,
+            topic,
+            &self.defaults,
+            &self.backups,
+            now_ms,
+        );
+        Box::pin(stored)
+            .await
+            .map_err(|error| of_topic(topic, &error))
+    }
+
+    /// Creates the topic, unless an earlier attempt has done so.
+    async fn create(&self, topic: &'a TopicImage, number: usize) -> io::Result<StoredTopic<'a>> {
+        let stored = self.read(topic).await?;
+        if self
+            .broker
+            .metadata_cache
+            .current()
+            .topic_by_id(topic.id)
+            .is_some()
+        {
+            return Ok(stored);
+        }
+        if let Some(backup) = &stored.backup {
+            backup.write_plans(self.store, topic.id).await?;
+        }
+        let creation = AlterStore::RestoreTopic {
+            topic: stored.spec(self.brokers),
+            origin: stored.origin(),
+            backup_source: stored.backup.as_ref().map(TopicBackup::source),
+            defaults: self.broker.dynamic_config.topic_defaults(),
+        };
+        alter(self.broker, creation)
+            .await
+            .map_err(|error| of_topic(topic, &error))?;
+        stored.log_restored(&self.defaults, number, self.count);
+        stored.log_backup(&self.defaults, &self.backups);
+        Ok(stored)
+    }
+
+    /// Names each topic that has lost its records, with the groups that would continue without them.
+    async fn log_empty_topics(&self, empty: &BTreeSet<&str>) -> io::Result<()> {
+        if empty.is_empty() {
+            return Ok(());
+        }
+        let (offsets, mut dependents) = (
+            GroupOffsets::read(self.store, self.old).await?,
+            DependentGroups::new(),
+        );
+        let shared = offsets
+            .shared
+            .keys()
+            .filter_map(|key| Some((&key.group_id, &*self.old.topic_by_id(key.topic_id)?.name)));
+        for (group, topic) in offsets
+            .commits
+            .keys()
+            .map(|key| (&key.group_id, &*key.topic))
+            .chain(shared)
+        {
+            add_dependent(&mut dependents, empty, group, [topic]);
+        }
+        for topic in empty {
+            let groups = dependents.get(*topic).map(tracing::field::debug);
+            tracing::warn!(
+                target: LOGGER, %topic, dependent_groups = groups,
+                "The topic was restored empty, because it was neither tiered nor backed up to the object store; \
+                 before you start its clients, fill it from a backup file with `ottla restore FILE --topic {topic}`"
+            );
+        }
+        Ok(())
+    }
 }
 
 fn of_topic(topic: &TopicImage, error: &io::Error) -> io::Error {
@@ -233,6 +355,7 @@ fn batches_to_import(old: &MetadataImage, now: &MetadataImage) -> Vec<Vec<Vec<u8
             | MetadataRecord::Schema(_)
             | MetadataRecord::SubjectVersion(_)
             | MetadataRecord::RegistrySetting(_)
+            | MetadataRecord::StoreBackups(_)
             | MetadataRecord::RemoveTopic(_) => true,
             _ => false,
         };

@@ -3,13 +3,17 @@
 //! The checkpoint saves the defaults that decide how long records are kept. They are config records of a broker that cannot
 //! exist, so they are written atomically with the topics, and releases that do not know them skip them.
 
-use ottla_metadata::config::{DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults};
+use ottla_metadata::config::{DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_metadata::record::{ConfigRecord, MetadataRecord};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::store_report::BACKUP;
 
 const RESOURCE: &str = "effective.topic.defaults";
-const KEYS: [&str; 10] = [
+/// The default for backups is described only if it is true, so a cluster without backups saves nothing that an older release
+/// does not know.
+const KEYS: [&str; 11] = [
+    BACKUP,
     "cleanup.policy",
     "delete.retention.ms",
     "local.retention.bytes",
@@ -84,6 +88,11 @@ impl RestoreDefaults {
             lost: saved,
             target: target.clone(),
         }
+    }
+
+    /// Whether the lost cluster has backed up a topic with these configs, unless it was tiered.
+    pub(super) fn had_backup(&self, own: &Configs) -> bool {
+        is_true(own.get(BACKUP).or_else(|| self.lost.as_ref()?.get(BACKUP)))
     }
 
     pub(super) fn are_known(&self) -> bool {

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::backups::BackupBoard;
 use super::status::StoreProblems;
 use crate::context::BrokerContext;
 
@@ -36,6 +37,9 @@ pub struct TieredStorage {
     /// One `ottla store` request runs at a time, so that a prune cannot delete the manifests of a topic that is being
     /// restored.
     pub(super) command_turn: Semaphore,
+    /// Held while offsets are saved, so that older ones do not replace newer ones.
+    pub(super) offsets_turn: tokio::sync::Mutex<()>,
+    pub(super) backups: BackupBoard,
     /// Lock order: nothing else is locked while it is held.
     pub(super) problems: Mutex<StoreProblems>,
 }
@@ -77,6 +81,8 @@ impl TieredStorage {
             writers: AtomicUsize::new(0),
             revision: AtomicU64::new(0),
             command_turn: Semaphore::new(1),
+            offsets_turn: tokio::sync::Mutex::default(),
+            backups: BackupBoard::default(),
             problems: Mutex::default(),
         }))
     }

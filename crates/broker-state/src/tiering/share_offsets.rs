@@ -37,13 +37,26 @@ pub(super) async fn write(store: &Store, broker: &BrokerContext) -> io::Result<(
         else {
             continue;
         };
-        let items = states.into_iter().flat_map(|(key, snapshot)| {
-            let encoded = state::encode(&first_record(key, snapshot.progress.start_offset, 0));
-            [encoded.key, encoded.value].map(Option::unwrap_or_default)
-        });
-        checkpoint::write(store, &format!("{SHARE_OFFSETS}/{number}"), items.collect()).await?;
+        let offsets = states
+            .into_iter()
+            .map(|(key, snapshot)| (key, snapshot.progress.start_offset));
+        checkpoint::write(
+            store,
+            &format!("{SHARE_OFFSETS}/{number}"),
+            items(offsets).collect(),
+        )
+        .await?;
     }
     Ok(())
+}
+
+pub(super) fn items(
+    offsets: impl IntoIterator<Item = (SharePartitionKey, Offset)>,
+) -> impl Iterator<Item = Vec<u8>> {
+    offsets.into_iter().flat_map(|(key, start_offset)| {
+        let encoded = state::encode(&first_record(key, start_offset, 0));
+        [encoded.key, encoded.value].map(Option::unwrap_or_default)
+    })
 }
 
 /// Reads the objects of these partitions of `__share_group_state`.
@@ -58,15 +71,18 @@ async fn read_one(store: &Store, number: i32) -> io::Result<StartOffsets> {
         .get(&name, checkpoint::decode)
         .await?
         .unwrap_or_default();
+    decode_items(&items)
+        .ok_or_else(|| io::Error::other(format!("{name} was written by a newer version of Ottla")))
+}
+
+pub(super) fn decode_items(items: &[bytes::Bytes]) -> Option<StartOffsets> {
     let offsets = items.as_chunks().0.iter().map(|[key, value]| {
         match state::decode(Some(key), Some(value)) {
             Ok(Some(ShareStateRecord {
                 key,
                 change: ShareStateChange::Snapshot(snapshot),
-            })) => Ok((key, snapshot.progress.start_offset)),
-            _ => Err(io::Error::other(format!(
-                "{name} was written by a newer version of Ottla"
-            ))),
+            })) => Some((key, snapshot.progress.start_offset)),
+            _ => None,
         }
     });
     offsets.collect()

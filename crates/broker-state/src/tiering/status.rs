@@ -3,13 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use ottla_metadata::image::TopicImage;
 use ottla_network::metrics::MetricsPage;
 use ottla_protocol::TopicId;
-use ottla_protocol::extensions::store_report::{REPORTED_NAMES_MAX, StoreReport};
+use ottla_protocol::extensions::store_report::{
+    BackupReport, REPORTED_NAMES_MAX, RestoreProgress, StoreReport,
+};
 use ottla_tiering::StoreStats;
-use ottla_tiering::layout::{partition_directory, topic_directory};
+use ottla_tiering::layout::{backup_topic_directory, partition_directory, topic_directory};
 
 use super::access::StoreAccess;
+use super::backups::UNKNOWN_END;
+use super::dependents::DependentGroups;
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
@@ -23,6 +28,8 @@ pub(super) enum StoreWork {
     Checkpoint(&'static str),
     /// With its name.
     Partition(PartitionId, String),
+    /// The backup of a partition, or its restore from one.
+    Backup(PartitionId, String),
 }
 
 impl StoreWork {
@@ -30,7 +37,7 @@ impl StoreWork {
         match self {
             StoreWork::Ownership => "owner",
             StoreWork::Checkpoint(name) => name,
-            StoreWork::Partition(_, name) => name,
+            StoreWork::Partition(_, name) | StoreWork::Backup(_, name) => name,
         }
     }
 }
@@ -44,6 +51,8 @@ pub(super) struct StoreProblems {
     pub(super) unexplained_partitions: BTreeSet<PartitionId>,
     /// Only the controller looks for them.
     pub(super) unknown_topics: Vec<TopicId>,
+    pub(super) unknown_backups: Vec<TopicId>,
+    pub(super) dependent_groups: DependentGroups,
     /// For how many rounds this broker has led each tiered partition.
     rounds_led: BTreeMap<PartitionId, u32>,
 }
@@ -64,12 +73,17 @@ impl StoreProblems {
         self.unexplained_partitions.retain(is_led);
         self.errors.retain(|work, _| match work {
             StoreWork::Partition(id, _) => is_led(id),
-            StoreWork::Ownership | StoreWork::Checkpoint(_) => true,
+            StoreWork::Ownership | StoreWork::Checkpoint(_) | StoreWork::Backup(..) => true,
         });
     }
 
     fn unexplained(&self) -> impl Iterator<Item = String> {
         let topics = self.unknown_topics.iter().map(|id| topic_directory(id.0));
+        let topics = topics.chain(
+            self.unknown_backups
+                .iter()
+                .map(|id| backup_topic_directory(id.0)),
+        );
         let partitions = self.unexplained_partitions.iter();
         topics.chain(partitions.map(|(id, number)| partition_directory(id.0, *number)))
     }
@@ -88,10 +102,13 @@ impl BrokerContext {
         let overdue = self.copy_lags().into_iter().filter(|lag| lag.is_overdue);
         let tiering = self.storage.tiering.as_ref()?;
         let is_paused = self.metadata_cache.current().store_ownership().is_paused;
+        let (backup, kept) = (self.backup_report(), tiering.backups.kept_backups());
+        let restores = self.unfinished_restores();
         let problems = tiering.problems.lock();
         let errors = problems
             .errors
             .iter()
+            .filter(|(work, _)| !restores.contains_key(work.name()))
             .map(|(work, error)| (work.name().to_owned(), error.clone()));
         Some(StoreReport {
             unusable: problems.errors.get(&StoreWork::Ownership).cloned(),
@@ -105,7 +122,98 @@ impl BrokerContext {
                 .map(|lag| (lag.partition, lag.age_ms))
                 .collect(),
             unexplained: problems.unexplained().take(REPORTED_NAMES_MAX).collect(),
+            backup,
+            kept_backups: kept.into_iter().take(REPORTED_NAMES_MAX).collect(),
+            restores: restores
+                .clone()
+                .into_iter()
+                .take(REPORTED_NAMES_MAX)
+                .collect(),
+            dependent_groups: problems.dependent_groups.clone(),
         })
+    }
+
+    fn backup_report(&self) -> Option<BackupReport> {
+        let tiering = self.storage.tiering.as_ref()?;
+        tiering
+            .backups
+            .report(self.clock.now_ms(), tiering.settings.backup_interval)
+    }
+
+    /// By name, the partitions that this broker leads and that are still being restored from a backup.
+    fn unfinished_restores(&self) -> BTreeMap<String, RestoreProgress> {
+        let image = self.metadata_cache.current();
+        let all = image.backup_restores().flat_map(|(topic, _)| {
+            let partitions = self.restore_progress(topic).into_iter();
+            partitions.map(|(number, progress)| (format!("{}-{number}", topic.name), progress))
+        });
+        all.filter(|(_, progress)| progress.percent < 100).collect()
+    }
+
+    /// The partitions of a restored topic that this broker leads.
+    pub(super) fn restore_progress(&self, topic: &TopicImage) -> Vec<(i32, RestoreProgress)> {
+        let ends = topic.origin.iter().flat_map(|it| &it.end_offsets);
+        let led = (0..).zip(ends).filter_map(|(number, end)| {
+            let partition = self
+                .partitions
+                .find_hosted(topic.id, number)
+                .ok()?
+                .partition;
+            let (marks, is_half) = (partition.watermarks(), partition.is_half_restored());
+            let (done, all) = (
+                marks.high_watermark - marks.log_start_offset,
+                *end - marks.log_start_offset,
+            );
+            let share = if *end == UNKNOWN_END {
+                0
+            } else {
+                i128::from(done) * 100 / i128::from(all.max(1))
+            };
+            let work = StoreWork::Backup((topic.id, number), partition.log().name().into_owned());
+            let progress = RestoreProgress {
+                percent: if is_half {
+                    share.clamp(0, 99) as u8
+                } else {
+                    100
+                },
+                error: self
+                    .storage
+                    .tiering
+                    .as_ref()?
+                    .problems
+                    .lock()
+                    .errors
+                    .get(&work)
+                    .cloned()
+                    .filter(|_| is_half),
+            };
+            partition.is_leader().then_some((number, progress))
+        });
+        led.collect()
+    }
+
+    fn write_backup_metrics(&self, page: &mut MetricsPage) {
+        let (backup, board) = (
+            self.backup_report().unwrap_or_default(),
+            self.storage.tiering.as_ref().map(|it| &it.backups),
+        );
+        page.sample(
+            "ottla_remote_backup_age_seconds",
+            backup.age_ms.unwrap_or(0) as f64 / 1000.0,
+        );
+        page.sample("ottla_remote_backup_overdue", u8::from(backup.is_overdue));
+        page.sample(
+            "ottla_remote_backup_kept_partitions",
+            board.map_or(0, |it| it.kept_backups().len()),
+        );
+        page.sample(
+            "ottla_remote_backup_deferred_deletions",
+            board.map_or(0, |it| it.deferred_deletions()),
+        );
+        page.sample(
+            "ottla_remote_restoring_partitions",
+            self.unfinished_restores().len(),
+        );
     }
 
     fn copy_lags(&self) -> Vec<CopyLag> {
@@ -179,6 +287,7 @@ impl BrokerContext {
             "ottla_remote_cache_bytes",
             tiering.map_or(0, |it| it.reader.cached_bytes()),
         );
+        self.write_backup_metrics(page);
         let is_blocked = tiering.is_some_and(|it| !it.is_writable());
         page.sample("ottla_remote_store_unusable", u8::from(is_blocked));
         let mut counter =
@@ -187,6 +296,7 @@ impl BrokerContext {
         counter("ottla_remote_errors_total", &stats.errors);
         counter("ottla_remote_copied_bytes_total", &stats.copied_bytes);
         counter("ottla_remote_fetched_bytes_total", &stats.fetched_bytes);
+        counter("ottla_remote_backup_full_copies_total", &stats.full_copies);
         counter("ottla_remote_deleted_objects_total", &stats.deleted_objects);
     }
 }

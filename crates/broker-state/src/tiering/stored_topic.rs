@@ -6,7 +6,7 @@ use std::io;
 
 use chrono::DateTime;
 use futures::{StreamExt, TryStreamExt, stream};
-use ottla_metadata::config::TopicConfigDefaults;
+use ottla_metadata::config::{TopicConfigDefaults, backup_source, is_true};
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage, TopicOrigin};
 use ottla_metadata::operations::{DescribeObjectUse, TopicSpec};
 use ottla_metadata::topic_name::is_internal;
@@ -16,6 +16,7 @@ use ottla_tiering::layout::{TOPICS, topic_directory};
 use ottla_tiering::{Store, StoredLog, StoredPartition, UnlistedSegments};
 
 use super::LOGGER;
+use super::backups::{BackupSelection, PartitionBackup, StoredBackups, TopicBackup, UNKNOWN_END};
 use super::restored_configs::RestoreDefaults;
 
 pub(super) const PARTITIONS_AT_ONCE: usize = 16;
@@ -90,7 +91,9 @@ pub(super) struct StoredTopic<'a> {
     /// The configs that the saved topic does not have.
     added: Configs,
     /// Empty if the topic begins like a new one.
-    partitions: Vec<RestoredPartition>,
+    pub(super) partitions: Vec<RestoredPartition>,
+    /// `None` unless the records of a partition come from it.
+    pub(super) backup: Option<TopicBackup>,
 }
 
 pub(super) fn summarize(log: &StoredLog) -> RestoredPartition {
@@ -100,6 +103,7 @@ pub(super) fn summarize(log: &StoredLog) -> RestoredPartition {
         end: log.manifest.next_offset,
         newest_ms: newest.map(|segment| segment.newest_ms),
         missing_segments: log.missing_segments,
+        ..RestoredPartition::default()
     }
 }
 
@@ -111,6 +115,7 @@ impl<'a> StoredTopic<'a> {
         image: &MetadataImage,
         saved: &'a TopicImage,
         defaults: &RestoreDefaults,
+        backups: &StoredBackups,
         now_ms: i64,
     ) -> io::Result<StoredTopic<'a>> {
         let names = store.list(&topic_directory(saved.id.0)).await?;
@@ -119,6 +124,7 @@ impl<'a> StoredTopic<'a> {
             saved,
             added: Configs::new(),
             partitions: Vec::new(),
+            backup: None,
         };
         // Objects of a topic that was tiered once are swept only by a log that has a remote list.
         if saved.is_tiered() || is_internal(&saved.name) || !names.is_empty() {
@@ -141,7 +147,33 @@ impl<'a> StoredTopic<'a> {
                 .insert("remote.storage.enable".to_owned(), true.to_string());
         }
         topic.added.extend(defaults.repairs(topic.configs()));
+        let is_tiered = saved.is_tiered() || has_become_tiered;
+        let is_enabled = defaults.had_backup(&saved.configs);
+        let confirmed = backups.confirmed(saved.id);
+        // A backup that was switched off before the last round is older than the offsets of the groups.
+        let is_current =
+            is_enabled || is_tiered || confirmed > 0 || backup_source(&saved.configs).is_some();
+        let expected = if is_enabled { confirmed } else { 0 };
+        if is_current && (expected > 0 || backups.has_directory(saved.id)) {
+            let selection = BackupSelection {
+                expected,
+                ..BackupSelection::default()
+            };
+            let mut backup = backups
+                .read(store, saved.id, saved.partitions.len(), selection)
+                .await?;
+            topic.backup = backup
+                .merge_into(&mut topic.partitions, is_tiered)
+                .then_some(backup);
+        }
         Ok(topic)
+    }
+
+    /// Whether the store has no copy of the topic's records, as opposed to a copy without records.
+    pub(super) fn is_left_empty(&self) -> bool {
+        !is_internal(&self.saved.name)
+            && self.backup.is_none()
+            && !is_true(self.configs().get("remote.storage.enable"))
     }
 
     fn configs(&self) -> Configs {
@@ -183,6 +215,10 @@ impl<'a> StoredTopic<'a> {
     }
 
     pub(super) fn origin(&self) -> Option<TopicOrigin> {
+        let end_of = |index: usize| match self.backup.as_ref().map(|it| &it.partitions[index]) {
+            Some(PartitionBackup::Lost(_)) => UNKNOWN_END,
+            Some(_) | None => self.partitions[index].end,
+        };
         (!self.partitions.is_empty()).then(|| TopicOrigin {
             is_restored: true,
             sources: self
@@ -191,19 +227,17 @@ impl<'a> StoredTopic<'a> {
                 .as_ref()
                 .map(|origin| origin.sources.clone())
                 .unwrap_or_default(),
-            end_offsets: self
-                .partitions
-                .iter()
-                .map(|partition| partition.end)
-                .collect(),
+            end_offsets: (0..self.partitions.len()).map(end_of).collect(),
         })
     }
 
     /// Logs what has come back, and what has not.
     pub(super) fn log_restored(&self, defaults: &RestoreDefaults, number: usize, count: usize) {
         let topic = &self.saved.name;
-        let until = self
-            .complete_until_ms()
+        let backups_ms = self.partitions.iter().filter_map(|it| it.backup_ms);
+        let until = backups_ms
+            .min()
+            .or(self.complete_until_ms())
             .and_then(DateTime::from_timestamp_millis);
         let offsets: Vec<_> = self
             .partitions
@@ -211,7 +245,7 @@ impl<'a> StoredTopic<'a> {
             .map(|partition| partition.start.0..partition.end.0)
             .collect();
         tracing::info!(
-            target: LOGGER, %topic, with_records = until.is_some(), ?offsets, until = until.map(tracing::field::debug),
+            target: LOGGER, %topic, with_records = self.complete_until_ms().is_some(), from_backup = self.backup.is_some(), ?offsets, until = until.map(tracing::field::debug),
             "Restored topic {number} of {count}"
         );
         if !self.added.is_empty() {
@@ -226,6 +260,7 @@ impl<'a> StoredTopic<'a> {
         let segments: usize = self
             .partitions
             .iter()
+            .filter(|partition| partition.damage.is_none())
             .map(|partition| partition.missing_segments)
             .sum();
         if segments > 0 {
@@ -235,12 +270,53 @@ impl<'a> StoredTopic<'a> {
                  `ottla dump URL` names them"
             );
         }
-        if !is_internal(topic) && defaults.target.resolve(&self.configs()).cleanup.compact {
-            tracing::warn!(
-                target: LOGGER, %topic,
-                "The compacted topic was restored empty, because compacted topics are not copied to the object store; \
-                 before you start its clients, fill it from a backup with `ottla restore FILE --topic {topic}`"
-            );
+    }
+
+    /// Logs what an operator has to know of the topic's backup.
+    pub(super) fn log_backup(&self, defaults: &RestoreDefaults, backups: &StoredBackups) {
+        let (topic, config) = (&self.saved.name, defaults.target.resolve(&self.configs()));
+        let Some(backup) = &self.backup else {
+            if self.is_left_empty() && backups.has_directory(self.saved.id) {
+                tracing::warn!(
+                    target: LOGGER, %topic,
+                    "The topic's backup was not restored, because it is incomplete or had been switched off; until it \
+                     is deleted, `ottla store restore-topic` can restore it under another name"
+                );
+            }
+            return;
+        };
+        for (partition, (restored, found)) in
+            self.partitions.iter().zip(&backup.partitions).enumerate()
+        {
+            if let Some(damage) = &restored.damage {
+                tracing::error!(
+                    target: LOGGER, %topic, partition, damage,
+                    "The partition serves no clients, because its backup is incomplete; copy the object back into the \
+                     store, or restore what is left with `ottla store restore-topic --accept-loss`"
+                );
+            } else if matches!(found, PartitionBackup::Unused) && !config.remote_storage_enable {
+                tracing::warn!(target: LOGGER, %topic, partition, "The partition was restored empty, because it had no backup yet");
+            } else if restored.has_kept {
+                tracing::warn!(
+                    target: LOGGER, %topic, partition,
+                    "An earlier backup of the partition has other records; `ottla store restore-topic --kept` restores it"
+                );
+            }
+        }
+        let newest_ms = self.partitions.iter().filter_map(|it| it.backup_ms).max();
+        let since_round_ms = newest_ms
+            .zip(backups.round.as_ref())
+            .map(|(newest, round)| newest - round.time_ms);
+        if config.forwarding.is_some() {
+            tracing::warn!(target: LOGGER, %topic, "The job of the waiting topic is paused; resume it with `ottla job resume`");
+            if config.retention_ms >= 0 && since_round_ms.is_some_and(|it| it > config.retention_ms)
+            {
+                tracing::warn!(
+                    target: LOGGER, %topic,
+                    "The waiting topic's retention.ms is shorter than the time between the last round and its backup, so \
+                     records that were delivered in that time may be missing from both the topic and its target"
+                );
+            }
         }
     }
 }

@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use uuid::Uuid;
 
 use super::access::{self, AccessKeeper, StoreAccess};
-use super::checkpoint::{write_metadata, write_offsets};
+use super::checkpoint::{save_offsets, write_metadata};
 use super::service::TieredStorage;
 use super::status::StoreWork;
 use super::stored_topic::uses_store;
 use super::topic_definition::DefinitionWriter;
-use super::{LOGGER, ownership, share_offsets, topics_in_store};
+use super::{LOGGER, backups, ownership, topics_in_store};
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
@@ -34,9 +34,12 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// A store that is down does not keep a broker from stopping.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
-struct Rounds {
-    broker: Arc<BrokerContext>,
-    tiering: Arc<TieredStorage>,
+pub(super) struct StoreTasks {
+    pub(super) broker: Arc<BrokerContext>,
+    pub(super) tiering: Arc<TieredStorage>,
+    /// Held while the metadata is saved, so that an older image does not replace a newer one.
+    metadata_turn: tokio::sync::Mutex<()>,
+    definitions: tokio::sync::Mutex<DefinitionWriter>,
     warned_at: Mutex<Option<Instant>>,
 }
 
@@ -89,9 +92,11 @@ fn spawn_rounds(broker: &Arc<BrokerContext>) -> JoinSet<()> {
         return tasks;
     };
     let runtime = tiering.runtime.handle();
-    let rounds = Arc::new(Rounds {
+    let rounds = Arc::new(StoreTasks {
         broker: Arc::clone(broker),
         tiering,
+        metadata_turn: tokio::sync::Mutex::default(),
+        definitions: tokio::sync::Mutex::default(),
         warned_at: Mutex::default(),
     });
     let settings = &rounds.tiering.settings;
@@ -112,13 +117,18 @@ fn spawn_rounds(broker: &Arc<BrokerContext>) -> JoinSet<()> {
         Arc::clone(&rounds).visit_partitions(Arc::clone(&copier)),
         &runtime,
     );
+    tasks.spawn_on(backups::run_rounds(Arc::clone(&rounds)), &runtime);
+    tasks.spawn_on(
+        backups::lead_partitions(Arc::clone(&rounds), Arc::clone(&copier)),
+        &runtime,
+    );
     tasks.spawn_on(Arc::clone(&rounds).write_checkpoints(copier), &runtime);
     tasks.spawn_on(Arc::clone(&rounds).write_definitions(), &runtime);
     tasks.spawn_on(rounds.free_space(), &runtime);
     tasks
 }
 
-impl TopicCatalog for Rounds {
+impl TopicCatalog for StoreTasks {
     fn status(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStatus> {
         Box::pin(async move {
             let answer = ownership::object_use(&self.broker, TopicId(topic_id), partition).await?;
@@ -127,6 +137,15 @@ impl TopicCatalog for Rounds {
                 is_tiered: answer.is_tiered == Some(true),
                 shared_below: answer.shared_below,
             })
+        })
+    }
+
+    fn is_restore_source(&self, topic_id: Uuid) -> StoreResult<'_, bool> {
+        Box::pin(async move {
+            let image = ownership::latest_image(&self.broker).await?;
+            Ok(image
+                .backup_restores()
+                .any(|(_, source)| source.0 == topic_id))
         })
     }
 
@@ -139,8 +158,8 @@ impl TopicCatalog for Rounds {
     }
 }
 
-impl Rounds {
-    fn report(&self, work: StoreWork, outcome: io::Result<()>) {
+impl StoreTasks {
+    pub(super) fn report(&self, work: StoreWork, outcome: io::Result<()>) {
         let Err(error) = outcome else {
             self.tiering.problems.lock().errors.remove(&work);
             return;
@@ -153,6 +172,9 @@ impl Rounds {
         let (subject, mut warned_at) = (work.name(), self.warned_at.lock());
         if warned_at.is_none_or(|at| at.elapsed() > WARNING_INTERVAL) {
             *warned_at = Some(Instant::now());
+            if matches!(work, StoreWork::Backup(..)) {
+                return tracing::warn!(target: LOGGER, partition = subject, %error, "Could not write or restore the backup of a partition; retrying");
+            }
             tracing::warn!(
                 target: LOGGER, subject, %error,
                 "Could not update the object store; segments stay on the local disk until they can be \
@@ -219,6 +241,7 @@ impl Rounds {
                 let (partition, rounds, copier) =
                     (replica.partition, Arc::clone(&self), Arc::clone(&copier));
                 let is_due = partition.is_leader()
+                    && !partition.is_half_restored()
                     && (partition.log().tiering().is_some()
                         || partition.log().remote_list().version > 0);
                 if is_due
@@ -256,7 +279,6 @@ impl Rounds {
     async fn write_checkpoints(self: Arc<Self>, copier: Arc<Copier>) {
         const METADATA: StoreWork = StoreWork::Checkpoint("metadata");
         const DELETED_TOPICS: StoreWork = StoreWork::Checkpoint("deleted topics");
-        let store = &self.tiering.store;
         let mut sweeping = JoinSet::new();
         loop {
             self.until_writable().await;
@@ -265,14 +287,15 @@ impl Rounds {
                 continue;
             }
             if self.broker.metadata.is_controller() {
-                let (image, defaults) = (
-                    self.broker.metadata_cache.current(),
-                    self.broker.dynamic_config.topic_defaults(),
-                );
-                let written = write_metadata(store, &image, &defaults.configs).await;
+                let written = self.save_metadata().await;
                 sweeping.try_join_next();
                 // Only what a restore would not bring back.
-                if written.is_ok() && sweeping.is_empty() {
+                if let Some(image) = written
+                    .as_ref()
+                    .ok()
+                    .filter(|_| sweeping.is_empty())
+                    .cloned()
+                {
                     let (rounds, copier) = (Arc::clone(&self), Arc::clone(&copier));
                     sweeping.spawn(async move {
                         rounds.report(DELETED_TOPICS, rounds.sweep_topics(&copier, &image).await);
@@ -286,34 +309,52 @@ impl Rounds {
                         .await;
                     });
                 }
-                self.report(METADATA, written);
+                self.report(METADATA, written.map(drop));
             } else {
                 self.report(METADATA, Ok(()));
                 self.report(DELETED_TOPICS, Ok(()));
-                self.tiering.problems.lock().unknown_topics.clear();
+                let mut problems = self.tiering.problems.lock();
+                problems.unknown_topics.clear();
+                problems.unknown_backups.clear();
             }
             self.report(
                 StoreWork::Checkpoint("committed offsets"),
-                write_offsets(store, &self.broker).await,
-            );
-            self.report(
-                StoreWork::Checkpoint("share groups"),
-                share_offsets::write(store, &self.broker).await,
+                save_offsets(&self.broker, &self.tiering).await,
             );
             drop(writing);
             self.pause(false).await;
         }
     }
 
+    /// Returns the image that it has saved.
+    pub(super) async fn save_metadata(&self) -> io::Result<Arc<MetadataImage>> {
+        let (_turn, _writing) = (self.metadata_turn.lock().await, self.tiering.begin_write());
+        if !self.may_write() {
+            return Err(io::Error::other(
+                "the broker has stopped writing to the object store",
+            ));
+        }
+        let (image, defaults) = (
+            self.broker.metadata_cache.current(),
+            self.broker.dynamic_config.topic_defaults(),
+        );
+        write_metadata(&self.tiering.store, &image, &defaults.configs).await?;
+        Ok(image)
+    }
+
+    pub(super) async fn save_definitions(&self) -> io::Result<()> {
+        let mut writer = self.definitions.lock().await;
+        writer.write_changed(&self.broker, &self.tiering).await
+    }
+
     async fn write_definitions(self: Arc<Self>) {
-        let mut writer = DefinitionWriter::default();
         loop {
             self.until_writable().await;
             let mut written = Ok(());
             if self.broker.metadata.is_controller() {
-                written = writer.write_changed(&self.broker, &self.tiering).await;
+                written = self.save_definitions().await;
             } else {
-                writer = DefinitionWriter::default();
+                *self.definitions.lock().await = DefinitionWriter::default();
             }
             self.report(StoreWork::Checkpoint("topic definitions"), written);
             self.pause(false).await;
@@ -340,7 +381,9 @@ impl Rounds {
         let unexplained = stored.iter().filter(|id| is_unknown(id) || is_untiered(id));
         self.tiering.problems.lock().unknown_topics = unexplained.copied().collect();
         stored.extend(definitions.keys().copied().map(TopicId));
-        let mut outcome = Ok(());
+        let of_backups = backups::sweep_backups(self, copier, saved).await;
+        let mut outcome =
+            of_backups.map(|unknown| self.tiering.problems.lock().unknown_backups = unknown);
         for id in stored {
             if saved.has_recorded_deletion(id)
                 || PlantedBug::SweepUnknownTopics.is_active() && is_unknown(&id)

@@ -1,4 +1,4 @@
-//! The name and configs of each tiered topic, which the controller saves in the store. Unlike the checkpoint of the
+//! The name and configs of each topic that is tiered or backed up, which the controller saves in the store. Unlike the checkpoint of the
 //! metadata, they outlive the topic for the delete delay.
 //!
 //! Each object is an envelope `OTTD` of version 1 that contains a [`TopicDefinition`] as JSON.
@@ -53,6 +53,7 @@ impl TopicDefinition {
                 .into_iter()
                 .filter(|it| !ottla_protocol::extensions::links::is_mirror_config(&it.0))
                 .filter(|it| !ottla_protocol::extensions::growth::is_growth_state(&it.0))
+                .filter(|it| it.0 != ottla_metadata::config::BACKUP_SOURCE)
                 .collect(),
             defaults: Some(defaults),
             sources: topic
@@ -107,9 +108,13 @@ impl DefinitionWriter {
         let is_same_store = std::mem::replace(&mut self.store_revision, revision) == revision;
         self.written
             .retain(|id, _| is_same_store && image.topic_by_id(*id).is_some());
-        let defaults = retention_defaults(&broker.dynamic_config.topic_defaults().configs);
+        let current = broker.dynamic_config.topic_defaults();
+        let defaults = retention_defaults(&current.configs);
         let mut changed = Vec::new();
-        for topic in image.topics().filter(|topic| topic.is_tiered()) {
+        for topic in image
+            .topics()
+            .filter(|topic| topic.is_tiered() || current.configs.is_backed_up(topic))
+        {
             let json =
                 serde_json::to_vec(&TopicDefinition::with_defaults(topic, defaults.clone()))?;
             let checksum = crc32c::crc32c(&json);

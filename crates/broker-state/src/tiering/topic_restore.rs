@@ -3,12 +3,15 @@
 //! The broker writes a manifest for each partition of the new topic, and then creates the topic with the stored one as
 //! its source. From then on the sweep spares the shared segments, and the logs are [founded](super::foundations) as in the
 //! restore of a cluster. An interrupted restore leaves only manifests behind, which `ottla store prune` deletes.
+//!
+//! A topic that has a [backup](super::backups) is restored in the same steps, but its leaders copy the records.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use ottla_metadata::config::{backup_source, is_true};
 use ottla_metadata::image::{Configs, MetadataImage, TopicOrigin};
 use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec};
 use ottla_protocol::extensions::store_command::{
@@ -18,6 +21,7 @@ use ottla_protocol::{Offset, TopicId};
 use ottla_tiering::layout::topic_directory;
 use ottla_tiering::{StoredLog, StoredPartition, UnlistedSegments, definitions};
 
+use super::backups::{BackupSelection, SavedRound, StoredBackups, TopicBackup};
 use super::commands::StoreCommands;
 use super::ownership::{alter, latest_image};
 use super::restored_configs::RestoreDefaults;
@@ -37,6 +41,9 @@ struct SourceTopic {
     state: SourceState,
     definition: TopicDefinition,
     is_due_for_deletion: bool,
+    /// Whether it is restored as a tiered topic.
+    is_tiered: bool,
+    has_backup: bool,
 }
 
 pub(super) async fn restore(
@@ -46,13 +53,23 @@ pub(super) async fn restore(
     let _writing = commands.begin_write().await?;
     let StoreCommands { broker, tiering } = commands;
     let image = latest_image(broker).await?;
-    let stored = find_sources(commands, &image).await?;
+    // The round only tells how recent an idle partition's backup is.
+    let round = SavedRound::read(&tiering.store).await.unwrap_or_default();
+    let backups = StoredBackups::list(&tiering.store, round).await?;
+    let stored = find_sources(commands, &image, &backups).await?;
     let origin = image
         .topic(&request.name)
         .and_then(|topic| topic.origin.as_deref());
     let restored_from = origin
         .filter(|it| it.is_restored)
         .and_then(|it| it.sources.first().copied());
+    let loaded_from = image
+        .topic(&request.name)
+        .and_then(|it| Some((it.id, backup_source(&it.configs)?)));
+    // A topic that the restore of a cluster is loading is its own source.
+    let restored_from = loaded_from.map_or(restored_from, |(id, source)| {
+        (source != id).then_some(source)
+    });
     let source = select(&stored, &request, restored_from).map_err(io::Error::other)?;
     let mut result = RestoredTopic {
         source_id: source.id,
@@ -62,6 +79,10 @@ pub(super) async fn restore(
         configs: Vec::new(),
     };
     if result.was_restored_before {
+        let loading = origin
+            .filter(|_| loaded_from.is_some())
+            .map_or(0, |it| it.end_offsets.len());
+        result.partitions = vec![RestoredPartition::default(); loading];
         return Ok(result);
     } else if image.topic(&request.name).is_some() {
         return Err(io::Error::other(format!(
@@ -69,19 +90,22 @@ pub(super) async fn restore(
             request.name
         )));
     }
-    let names = tiering.store.list(&topic_directory(source.id.0)).await?;
-    let count = partition_count(&names, source.definition.partitions);
+    let found = read_source(commands, &image, &backups, source, &request).await?;
     let configs = configs_for(commands, source, &request)?;
+    let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
     let spec = spec_for(commands, &image, source, &request.name, count, &configs);
-    result.configs = configs.into_iter().collect();
+    (result.configs, result.partitions) = (configs.into_iter().collect(), found.partitions);
     validate(commands, spec.clone()).await?;
-    let logs = stream::iter(0..count).map(|number| read_log(commands, &image, source, number));
-    let logs: Vec<_> = logs.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
-    result.partitions = logs.iter().map(|(_, partition)| *partition).collect();
     let partitions = || result.partitions.iter();
-    if partitions().all(|partition| partition.newest_ms.is_none()) {
+    if found.backup.is_none() && partitions().all(|partition| partition.newest_ms.is_none()) {
         return Err(io::Error::other(
             "the object store has no records of this topic",
+        ));
+    } else if request.uses_kept
+        && !partitions().any(|partition| partition.has_kept || partition.damage.is_some())
+    {
+        return Err(io::Error::other(
+            "no partition of this topic has a kept backup: leave out --kept",
         ));
     } else if request.dry_run {
         return Ok(result);
@@ -91,23 +115,28 @@ pub(super) async fn restore(
             "segments of the topic are missing from the object store",
         ));
     }
-    let id = spec.id;
-    let writes = stream::iter(0..count).map(|number| {
-        let (log, _) = &logs[number.unsigned_abs() as usize];
-        log.write_for(&tiering.store, id.0, number)
-    });
+    let (id, logs) = (spec.id, &found.logs);
+    let writes = stream::iter(0..logs.len())
+        .map(|number| logs[number].write_for(&tiering.store, id.0, number as i32));
     writes
         .buffered(PARTITIONS_AT_ONCE)
         .try_collect::<()>()
         .await?;
+    if let Some(backup) = &found.backup {
+        backup.write_plans(&tiering.store, id).await?;
+    }
+    let shared = [source.id]
+        .into_iter()
+        .chain(source.definition.sources.iter().copied());
     let origin = TopicOrigin {
         is_restored: true,
-        sources: [&[source.id], &source.definition.sources[..]].concat(),
+        sources: shared.filter(|_| source.is_tiered).collect(),
         end_offsets: partitions().map(|partition| partition.end).collect(),
     };
     let creation = AlterStore::RestoreTopic {
         topic: spec,
         origin: Some(origin),
+        backup_source: found.backup.as_ref().map(TopicBackup::source),
         defaults: broker.dynamic_config.topic_defaults(),
     };
     alter(broker, creation).await?;
@@ -115,24 +144,70 @@ pub(super) async fn restore(
     Ok(result)
 }
 
+/// What the store has of the partitions of a topic.
+struct SourceRecords {
+    partitions: Vec<RestoredPartition>,
+    /// Empty unless the topic is tiered.
+    logs: Vec<StoredLog>,
+    backup: Option<TopicBackup>,
+}
+
+async fn read_source(
+    commands: StoreCommands<'_>,
+    image: &MetadataImage,
+    backups: &StoredBackups,
+    source: &SourceTopic,
+    request: &RestoreTopic,
+) -> io::Result<SourceRecords> {
+    let (store, known) = (&commands.tiering.store, source.definition.partitions);
+    let mut found = SourceRecords {
+        partitions: Vec::new(),
+        logs: Vec::new(),
+        backup: None,
+    };
+    if source.is_tiered {
+        let count = partition_count(&store.list(&topic_directory(source.id.0)).await?, known);
+        let logs = stream::iter(0..count).map(|number| read_log(commands, image, source, number));
+        (found.logs, found.partitions) = logs.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
+    }
+    if source.has_backup {
+        let selection = BackupSelection {
+            expected: usize::MAX,
+            uses_kept: request.uses_kept,
+            accepts_loss: request.accepts_loss,
+        };
+        let mut backup = backups.read(store, source.id, known, selection).await?;
+        found.backup = backup
+            .merge_into(&mut found.partitions, source.is_tiered)
+            .then_some(backup);
+    }
+    Ok(found)
+}
+
 async fn find_sources(
     commands: StoreCommands<'_>,
     image: &MetadataImage,
+    backups: &StoredBackups,
 ) -> io::Result<Vec<SourceTopic>> {
     let StoreCommands { broker, tiering } = commands;
     let (store, defaults) = (&tiering.store, broker.dynamic_config.topic_defaults());
     let statuses = definitions::list(store).await?;
     let mut ids: BTreeSet<TopicId> = topics_in_store(store).await?;
     ids.extend(statuses.keys().copied().map(TopicId));
+    ids.extend(backups.topics.keys().copied().map(TopicId));
     let (mut sources, mut gone) = (Vec::new(), Vec::new());
     for id in ids {
         match image.topic_by_id(id) {
-            Some(topic) if topic.is_tiered() => sources.push(SourceTopic {
-                id,
-                state: SourceState::Existing,
-                definition: TopicDefinition::of(topic, &defaults.configs),
-                is_due_for_deletion: false,
-            }),
+            Some(topic) if topic.is_tiered() || backups.has_directory(id) => {
+                sources.push(SourceTopic {
+                    id,
+                    state: SourceState::Existing,
+                    definition: TopicDefinition::of(topic, &defaults.configs),
+                    is_due_for_deletion: false,
+                    is_tiered: topic.is_tiered(),
+                    has_backup: backups.has_directory(id),
+                })
+            }
             Some(_) => {}
             None => gone.push((id, statuses.get(&id.0).cloned().unwrap_or_default())),
         }
@@ -140,6 +215,15 @@ async fn find_sources(
     let soon_ms = broker.clock.now_ms().saturating_add(DELETION_MARGIN_MS);
     let reads = stream::iter(gone).map(|(id, status)| async move {
         let is_deleted = image.has_recorded_deletion(id);
+        let definition = TopicDefinition::read_if_intact(store, id)
+            .await?
+            .unwrap_or_default();
+        let (has_backup, delay_ms) = (backups.has_directory(id), tiering.settings.delete_delay_ms);
+        let is_due = status.is_due(soon_ms, delay_ms)
+            || backups
+                .topics
+                .get(&id.0)
+                .is_some_and(|it| it.is_due(soon_ms, delay_ms));
         io::Result::Ok(SourceTopic {
             id,
             state: if is_deleted {
@@ -147,11 +231,10 @@ async fn find_sources(
             } else {
                 SourceState::Unknown
             },
-            definition: TopicDefinition::read_if_intact(store, id)
-                .await?
-                .unwrap_or_default(),
-            is_due_for_deletion: is_deleted
-                && status.is_due(soon_ms, tiering.settings.delete_delay_ms),
+            is_tiered: !has_backup || is_true(definition.configs.get(TIERED)),
+            has_backup,
+            definition,
+            is_due_for_deletion: is_deleted && is_due,
         })
     });
     sources.extend(
@@ -197,7 +280,7 @@ fn select<'a>(
                 ". Besides the existing topics, it has: "
             };
             return Err(format!(
-                "the object store has no tiered topic {wanted}{hint}{others}"
+                "the object store has no tiered topic {wanted}, and no backup of such a topic{hint}{others}"
             ));
         }
         _ => {
@@ -209,7 +292,9 @@ fn select<'a>(
     };
     // The new topic would make its unknown sources count as deleted.
     let is_unknown_source = |other: &&SourceTopic| {
-        other.state == SourceState::Unknown && source.definition.sources.contains(&other.id)
+        source.is_tiered
+            && other.state == SourceState::Unknown
+            && source.definition.sources.contains(&other.id)
     };
     if source.is_due_for_deletion {
         Err("the topic was deleted, and ottla.remote.delete.delay.ms is over or nearly over, so its objects are being \
@@ -251,14 +336,18 @@ fn configs_for(
 ) -> io::Result<Configs> {
     if request.configs.iter().any(|(key, _)| key == TIERED) {
         return Err(io::Error::other(format!(
-            "{TIERED} cannot be set, because a restored topic is always tiered"
+            "{TIERED} cannot be set, because a restored topic is tiered only if its source was"
         )));
     }
     let current = commands.broker.dynamic_config.topic_defaults();
     let defaults =
         RestoreDefaults::of_one_topic(source.definition.defaults.clone(), &current.configs);
     let mut configs = source.definition.configs.clone();
-    configs.insert(TIERED.to_owned(), true.to_string());
+    configs.extend(
+        source
+            .is_tiered
+            .then(|| (TIERED.to_owned(), true.to_string())),
+    );
     configs.extend(defaults.additions(&configs, true));
     configs.extend(defaults.repairs(configs.clone()));
     configs.extend(request.configs.iter().cloned());
@@ -360,6 +449,8 @@ mod tests {
                 ..TopicDefinition::default()
             },
             is_due_for_deletion: name == "expired",
+            is_tiered: true,
+            has_backup: false,
         };
         let stored = [
             source(1, "twice", SourceState::Deleted, &[]),
@@ -383,6 +474,7 @@ mod tests {
                 name: topic.to_owned(),
                 configs: Vec::new(),
                 accepts_loss: false,
+                uses_kept: false,
                 dry_run: false,
             };
             match (select(&stored, &request, restored_from.map(id)), expected) {

@@ -304,7 +304,7 @@ fn resume_moves(
 ) {
     for (log, target) in interrupted {
         let id = (TopicId(log.topic_id), log.partition);
-        match partitions.find(id.0, id.1) {
+        match partitions.find_hosted(id.0, id.1) {
             Ok(replica) => mover.request(id, &replica.partition, target),
             Err(_) => {
                 tracing::warn!(

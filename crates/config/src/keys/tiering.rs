@@ -28,6 +28,22 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          store.",
     ),
     SettingDefinition::new(
+        "ottla.remote.backup",
+        SettingType::Boolean,
+        Some("false"),
+        SettingValidator::Any,
+        "Whether the topics that are not tiered, such as compacted topics, are backed up to the object store. Each \
+         topic can override this with the config of the same name.",
+    ),
+    SettingDefinition::new(
+        "ottla.remote.backup.interval.ms",
+        SettingType::Long,
+        Some("300000"),
+        SettingValidator::AtLeast(100),
+        "How often the topics with ottla.remote.backup=true are backed up. This limits how much of their recent data \
+         is lost if you have to restore them. It should be the same on all brokers.",
+    ),
+    SettingDefinition::new(
         "ottla.remote.delete.delay.ms",
         SettingType::Long,
         Some("86400000"),

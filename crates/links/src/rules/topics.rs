@@ -101,7 +101,7 @@ pub(crate) fn topic_action(
 
 /// Whether a link copies a topic config. The others describe the machines of a cluster, not its records.
 pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
-    const LOCAL: [&str; 9] = [
+    const LOCAL: [&str; 10] = [
         "min.insync.",
         "remote.",
         "local.retention.",
@@ -110,6 +110,7 @@ pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
         "unclean.",
         "flush.",
         "ottla.flush",
+        "ottla.remote.",
         RESTORING,
     ];
     let is_local = LOCAL.iter().any(|it| name.starts_with(it))

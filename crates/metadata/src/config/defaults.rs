@@ -6,12 +6,14 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::extensions::store_report::BACKUP;
+
 use super::broker::{
     BrokerSettingStatus, DynamicBrokerConfigs, InvalidBrokerConfig, Layers,
     dynamic_topic_default_setting, is_throttled_rate, read_throttled_rate, topic_default_setting,
 };
 use super::resolved::ConfigValues;
-use super::{ConfigType, ConfigValue, Synonym, TOPIC_KEYS, TopicConfigKey};
+use super::{ConfigType, ConfigValue, Synonym, TOPIC_KEYS, TopicConfigKey, is_true};
 
 /// The defaults of topic configs on this broker.
 #[derive(Clone, Debug)]
@@ -69,7 +71,12 @@ impl TopicConfigDefaults {
         let mut read_only = Vec::new();
         let mut invalid = None;
         for (name, text) in changed {
-            match setting_status(name, text, other) {
+            let status = if name == BACKUP && is_true(Some(text)) && !self.has_store {
+                BrokerSettingStatus::Dynamic(Err(super::validate::NO_STORE.to_owned()))
+            } else {
+                setting_status(name, text, other)
+            };
+            match status {
                 BrokerSettingStatus::Unknown | BrokerSettingStatus::Dynamic(Ok(())) => {}
                 BrokerSettingStatus::ReadOnly => read_only.push(name.to_owned()),
                 BrokerSettingStatus::Dynamic(Err(reason)) => {

@@ -8,6 +8,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::extensions::store_report::BACKUP;
+
 use super::{
     ConfigType, ConfigVisibility, TOPIC_KEYS, TopicConfigDefaults, TopicConfigKey, Unit,
     topic_default_setting,
@@ -87,7 +89,9 @@ impl TopicConfigDefaults {
     /// The DescribeConfigs entries of a topic with these overrides, ordered by name.
     pub fn describe(&self, overrides: &BTreeMap<String, String>) -> Vec<DescribedConfig> {
         let values = self.merged(overrides);
-        let shown = TOPIC_KEYS.iter().filter(|key| is_shown(key, overrides));
+        let shown = TOPIC_KEYS
+            .iter()
+            .filter(|key| self.is_shown(key, overrides));
         shown
             .map(|key| {
                 let value = values.get(key).map(ToString::to_string);
@@ -108,7 +112,9 @@ impl TopicConfigDefaults {
     /// The entries that CreateTopics returns for a topic created with these overrides, ordered by
     /// name.
     pub fn describe_created(&self, overrides: &BTreeMap<String, String>) -> Vec<DescribedConfig> {
-        let shown = TOPIC_KEYS.iter().filter(|key| is_shown(key, overrides));
+        let shown = TOPIC_KEYS
+            .iter()
+            .filter(|key| self.is_shown(key, overrides));
         shown
             .map(|key| {
                 let (value, source) = self.effective_value(key, overrides);
@@ -183,11 +189,15 @@ impl TopicConfigDefaults {
     }
 }
 
-fn is_shown(key: &TopicConfigKey, overrides: &BTreeMap<String, String>) -> bool {
-    match key.visibility {
-        ConfigVisibility::Hidden => false,
-        ConfigVisibility::Public | ConfigVisibility::Ottla => true,
-        ConfigVisibility::Internal | ConfigVisibility::WhereSet => overrides.contains_key(key.name),
+impl TopicConfigDefaults {
+    fn is_shown(&self, key: &TopicConfigKey, overrides: &BTreeMap<String, String>) -> bool {
+        match key.visibility {
+            ConfigVisibility::Hidden => false,
+            ConfigVisibility::Public | ConfigVisibility::Ottla => true,
+            ConfigVisibility::Internal | ConfigVisibility::WhereSet => {
+                overrides.contains_key(key.name) || key.name == BACKUP && self.backs_up_by_default()
+            }
+        }
     }
 }
 

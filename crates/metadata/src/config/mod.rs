@@ -4,6 +4,7 @@
 //! Kafka's broker names, in layers). It is parsed and validated only here; the result is a
 //! [`TopicConfig`], or the entries that DescribeConfigs returns.
 
+mod backup;
 mod broker;
 mod check;
 mod defaults;
@@ -24,6 +25,7 @@ mod table;
 mod validate;
 mod value;
 
+pub use backup::{BACKUP_SOURCE, backup_source};
 pub(crate) use broker::list_setting_default;
 pub use broker::{
     BrokerSettingStatus, CORDONED_LOG_DIRS, DynamicBrokerConfigs, FOLLOWER_THROTTLED_RATE,

@@ -67,6 +67,8 @@ pub struct TopicConfig {
     pub min_insync_replicas: i32,
     /// `preallocate`.
     pub preallocate: bool,
+    /// `ottla.remote.backup`, which has no effect on a tiered topic.
+    pub remote_backup: bool,
     /// `remote.copy.lag.bytes`.
     pub remote_copy_lag_bytes: i64,
     /// `remote.copy.lag.ms`.
@@ -198,6 +200,7 @@ impl ConfigValues {
             min_compaction_lag_ms: self.long("min.compaction.lag.ms"),
             min_insync_replicas: self.int("min.insync.replicas"),
             preallocate: self.boolean("preallocate"),
+            remote_backup: self.boolean(super::backup::ENABLED.name),
             remote_copy_lag_bytes: self.long("remote.copy.lag.bytes"),
             remote_copy_lag_ms: self.long("remote.copy.lag.ms"),
             remote_log_copy_disable: self.boolean("remote.log.copy.disable"),

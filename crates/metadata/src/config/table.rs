@@ -304,6 +304,8 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     super::growth::REQUESTED,
     super::growth::RATE,
     super::growth::WINDOW,
+    super::backup::ENABLED,
+    super::backup::SOURCE,
     super::mirror::RESTORE,
     forwarding::ATTEMPTS,
     forwarding::BACKOFF_MAX,

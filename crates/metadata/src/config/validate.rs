@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::forwarding::check_forwarding;
 use super::resolved::ConfigValues;
 use super::{ConfigValue, TopicConfig, TopicConfigDefaults, TopicConfigKey, topic_key};
+use ottla_protocol::extensions::store_report::BACKUP;
 
 /// Why a topic configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -37,6 +38,9 @@ pub enum InvalidConfig {
     },
 }
 
+pub(super) const NO_STORE: &str =
+    "no object store is configured: start the brokers with ottla.remote.url";
+
 impl TopicConfigDefaults {
     /// Validates all overrides of a topic and returns its effective configuration.
     pub fn validate(
@@ -53,6 +57,12 @@ impl TopicConfigDefaults {
         }
         let config = values.to_config();
         check_tiering(&config, self.has_store)?;
+        if config.remote_backup && !self.has_store && overrides.contains_key(BACKUP) {
+            return Err(InvalidConfig::Unsupported {
+                key: BACKUP,
+                reason: NO_STORE,
+            });
+        }
         check_lags(&config)?;
         check_forwarding(&config, overrides)?;
         Ok(config)
@@ -122,11 +132,12 @@ fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidCon
     if !config.remote_storage_enable {
         return Ok(());
     } else if !has_store {
-        return unsupported(
-            "no object store is configured: start the brokers with ottla.remote.url",
-        );
+        return unsupported(NO_STORE);
     } else if config.cleanup.compact {
-        return unsupported("tiered storage is not supported for compacted topics");
+        return unsupported(
+            "tiered storage is not supported for compacted topics; to keep a copy of the topic in the object \
+             store, set ottla.remote.backup=true instead",
+        );
     }
     let limits = [
         (

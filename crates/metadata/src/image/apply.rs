@@ -4,6 +4,8 @@
 //! machine never writes one, and a corrupt log is detected by checksums in the storage layer.
 
 use ottla_protocol::records::restored::RESTORING;
+
+use crate::config::BACKUP_SOURCE;
 use std::sync::Arc;
 
 use super::image::DELETED_TOPICS_MAX;
@@ -79,6 +81,7 @@ impl MetadataImage {
             MetadataRecord::Snapshot(SnapshotRecord::End(end)) => self.last_snapshot = Some(*end),
             MetadataRecord::Snapshot(SnapshotRecord::Begin { .. } | SnapshotRecord::Part(_)) => {}
             MetadataRecord::LogShortening(_) => self.allows_shortening = true,
+            MetadataRecord::StoreBackups(_) => self.has_used_backups = true,
         }
     }
 
@@ -215,7 +218,9 @@ impl MetadataImage {
                 } else {
                     self.linked_topics.remove(&topic.id);
                 }
-                if topic.configs.contains_key(RESTORING) {
+                if topic.configs.contains_key(RESTORING)
+                    || topic.configs.contains_key(BACKUP_SOURCE)
+                {
                     self.restoring_topics.insert(topic.id);
                 } else {
                     self.restoring_topics.remove(&topic.id);
@@ -251,7 +256,9 @@ impl MetadataImage {
     fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {
         let topic = self.topics.remove(&record.topic_id);
         // A snapshot has only this record of a deleted topic.
-        if self.store_state.is_some() && topic.as_deref().is_none_or(TopicImage::may_have_objects) {
+        let may_have_objects = topic.as_deref().is_none_or(TopicImage::may_have_objects);
+        // A broker's own settings can switch backups on, so the topic's configs do not tell whether it has one.
+        if self.store_state.is_some() && (may_have_objects || self.has_used_backups) {
             let deleted = Arc::make_mut(&mut self.deleted_topics);
             if deleted.len() == DELETED_TOPICS_MAX {
                 deleted.pop_front();

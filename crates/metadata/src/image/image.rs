@@ -85,6 +85,7 @@ pub struct MetadataImage {
     /// `None` until the log has a record of [`TIERING_LEVEL`].
     pub(super) store_state: Option<StoreState>,
     pub(super) store_ownership: Option<StoreOwnershipRecord>,
+    pub(super) has_used_backups: bool,
     /// The deleted topics that may have objects in the object store, oldest first.
     pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
     /// The newest complete snapshot in the log.
@@ -172,6 +173,7 @@ impl Default for MetadataImage {
             registry: RegistryState::default(),
             store_state: None,
             store_ownership: None,
+            has_used_backups: false,
             deleted_topics: Arc::default(),
             last_snapshot: None,
             allows_shortening: false,
@@ -362,6 +364,7 @@ impl MetadataImage {
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
             _ if self.allows_shortening => SHORTENING_LEVEL,
+            _ if self.has_used_backups => crate::record::BACKUPS_LEVEL,
             _ if self.uses_job_options() => crate::record::JOB_OPTIONS_LEVEL,
             _ if !self.tenants.is_empty() => TENANTS_LEVEL,
             _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
@@ -374,6 +377,20 @@ impl MetadataImage {
             Some(_) => SECURITY_LEVEL,
             None => 0,
         }
+    }
+
+    /// Whether the cluster has ever backed up a topic to the object store, or restored one from such a backup.
+    pub fn has_used_backups(&self) -> bool {
+        self.has_used_backups
+    }
+
+    /// The topics that are being restored from a backup in the object store, each with the topic that has written it.
+    pub fn backup_restores(&self) -> impl Iterator<Item = (&Arc<TopicImage>, TopicId)> {
+        let topics = self
+            .restoring_topics
+            .iter()
+            .filter_map(|id| self.topics.get(id));
+        topics.filter_map(|it| Some((it, crate::config::backup_source(&it.configs)?)))
     }
 
     /// The topics with a job or with expected offsets.

@@ -13,8 +13,8 @@ use crate::record::{
     AccessControlEntryRecord, ClientQuotaRecord, ClusterRecord, ClusterSecretRecord, ConfigRecord,
     DelegationTokenRecord, FeatureLevelRecord, LogShorteningRecord, MetadataRecord,
     PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord, RemoveTopicRecord, SnapshotRecord,
-    SnapshotSummary, StoreStateRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
-    UserScramCredentialRecord,
+    SnapshotSummary, StoreBackupsRecord, StoreStateRecord, TopicOriginRecord, TopicRecord,
+    UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 
 impl MetadataImage {
@@ -49,6 +49,7 @@ impl MetadataImage {
             registry: _,
             store_state: _,
             store_ownership: _,
+            has_used_backups: _,
             deleted_topics: _,
             // `apply` derives these.
             names: _,
@@ -153,6 +154,10 @@ impl MetadataImage {
                     .map(|state| MetadataRecord::StoreState(StoreStateRecord { state })),
             )
             .chain(self.store_ownership.map(MetadataRecord::StoreOwnership))
+            .chain(
+                self.has_used_backups
+                    .then_some(MetadataRecord::StoreBackups(StoreBackupsRecord)),
+            )
             .chain(deleted_topics)
             .chain(features)
             .chain(self.brokers().map(|broker| broker_record(broker)))

@@ -187,6 +187,7 @@ pub(super) fn settle_mirror(
         None => next.remove(name),
     };
     keep(MIRROR_HISTORY, next);
+    keep(crate::config::BACKUP_SOURCE, next);
     if next.contains_key(SET_ASIDE) && !current.contains_key(SET_ASIDE) {
         check_brokers_change_roles(image)?;
     }

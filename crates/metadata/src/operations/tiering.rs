@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::jobs::{FORWARD_TO, PAUSED, forwarding_group};
 use ottla_protocol::{BrokerEpoch, ErrorCode, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -11,11 +12,12 @@ use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use super::topic_plan::TopicPlan;
 use super::{CreationDefaults, MetadataError, TopicSpec};
-use crate::config::{InvalidConfig, TopicConfig};
-use crate::image::{MetadataImage, TopicImage, TopicOrigin};
+use crate::config::{BACKUP_SOURCE, InvalidConfig, TopicConfig};
+use crate::image::{MetadataImage, ResourceType, TopicImage, TopicOrigin};
 use crate::record::{
-    MetadataRecord, RECOVERY_LEVEL, StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord,
-    TIERING_LEVEL, TopicOriginRecord, decode,
+    BACKUPS_LEVEL, ConfigRecord, MetadataRecord, RECOVERY_LEVEL, StoreBackupsRecord,
+    StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord, TIERING_LEVEL,
+    TopicOriginRecord, decode,
 };
 use crate::topic_name::is_internal;
 
@@ -28,6 +30,9 @@ pub enum AlterStore {
     RestoreTopic {
         topic: TopicSpec,
         origin: Option<TopicOrigin>,
+        /// The topic whose backup has the records. Partitions serve nobody until they reach the ends in `origin`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        backup_source: Option<TopicId>,
         #[serde(skip)] // the broker that applies the request uses its own
         defaults: Arc<CreationDefaults>,
     },
@@ -43,6 +48,10 @@ pub enum AlterStore {
         id: Uuid,
     },
     SetPaused(bool),
+    /// Precedes the first backup of a topic that is not tiered.
+    BeginBackups,
+    /// All partitions of the topic have been restored from a backup.
+    FinishRestore(TopicId),
 }
 
 fn invalid(text: impl Into<String>) -> MetadataError {
@@ -105,10 +114,11 @@ impl AlterStore {
             AlterStore::RestoreTopic {
                 topic,
                 origin,
+                backup_source,
                 defaults,
             } => {
                 if image.store_state() != StoreState::Restoring {
-                    check_restore_of_one_topic(image, &topic, origin.as_ref())?;
+                    check_restore_of_one_topic(image, &topic, origin.as_ref(), backup_source)?;
                 }
                 let mut plan = TopicPlan::for_restore(image, &defaults);
                 plan.create(&topic)?;
@@ -119,7 +129,17 @@ impl AlterStore {
                         origin,
                     })
                 }));
+                if let Some(source) = backup_source {
+                    records.extend(begin_backups(image)?);
+                    records.push(source_record(&topic.name, Some(source)));
+                    records.extend(job_pause(&topic));
+                }
                 records
+            }
+            AlterStore::BeginBackups => Vec::from_iter(begin_backups(image)?),
+            AlterStore::FinishRestore(id) => {
+                let restored = image.backup_restores().filter(|it| it.0.id == id);
+                Vec::from_iter(restored.map(|it| source_record(&it.0.name, None)))
             }
         };
         if fits(&records) {
@@ -130,6 +150,35 @@ impl AlterStore {
             ))
         }
     }
+}
+
+fn begin_backups(image: &MetadataImage) -> Result<Option<MetadataRecord>, MetadataError> {
+    check_brokers_support(image, BACKUPS_LEVEL, "backups in the object store")?;
+    Ok((!image.has_used_backups()).then_some(MetadataRecord::StoreBackups(StoreBackupsRecord)))
+}
+
+fn source_record(topic: &str, source: Option<TopicId>) -> MetadataRecord {
+    MetadataRecord::Config(ConfigRecord {
+        resource_type: ResourceType::Topic.code(),
+        resource_name: topic.to_owned(),
+        name: BACKUP_SOURCE.to_owned(),
+        value: source.map(|it| it.to_string()),
+    })
+}
+
+/// The job of a restored waiting topic would deliver records again, so an operator has to resume it.
+fn job_pause(topic: &TopicSpec) -> Option<MetadataRecord> {
+    let is_target = |(name, value): &(String, Option<String>)| {
+        name == FORWARD_TO && value.as_ref().is_some_and(|it| !it.trim().is_empty())
+    };
+    topic.configs.iter().any(is_target).then(|| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Group.code(),
+            resource_name: forwarding_group(&topic.name),
+            name: PAUSED.to_owned(),
+            value: Some(true.to_string()),
+        })
+    })
 }
 
 fn new_proof(
@@ -169,10 +218,12 @@ fn check_restore_of_one_topic(
     image: &MetadataImage,
     topic: &TopicSpec,
     origin: Option<&TopicOrigin>,
+    backup_source: Option<TopicId>,
 ) -> Result<(), MetadataError> {
     let sources = origin.map_or(0, |origin| origin.sources.len());
     // A late request of a completed restore must not bring back a topic that was deleted since.
-    if sources == 0 || image.has_recorded_deletion(topic.id) {
+    let is_of_cluster = sources == 0 && backup_source.is_none_or(|it| it == topic.id);
+    if is_of_cluster || image.has_recorded_deletion(topic.id) {
         Err(invalid("the cluster is not being restored"))
     } else if sources > GENERATIONS_MAX {
         Err(invalid(format!(

@@ -135,6 +135,7 @@ fn of_snapshots() -> impl Strategy<Value = MetadataRecord> {
     prop_oneof![
         3 => snapshot.prop_map(MetadataRecord::Snapshot),
         1 => Just(MetadataRecord::LogShortening(LogShorteningRecord)),
+        1 => Just(MetadataRecord::StoreBackups(super::StoreBackupsRecord)),
     ]
 }
 

@@ -18,8 +18,9 @@ use super::{
     LogShorteningRecord, PartitionRecord, ProducerIdsRecord, RecoveryRecord, RegisterBrokerRecord,
     RegistrySettingRecord, RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord,
     RemoveTopicRecord, RemoveUserScramCredentialRecord, SchemaContextRecord, SchemaRecord,
-    SnapshotRecord, StoreOwnershipRecord, StoreStateRecord, SubjectVersionRecord,
-    TopicOriginRecord, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    SnapshotRecord, StoreBackupsRecord, StoreOwnershipRecord, StoreStateRecord,
+    SubjectVersionRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
+    UserScramCredentialRecord,
 };
 
 /// The first tag of Ottla's own fields; Kafka numbers its fields from 0.
@@ -124,6 +125,7 @@ pub enum MetadataRecord {
     TopicOrigin(TopicOriginRecord),
     Snapshot(SnapshotRecord),
     LogShortening(LogShorteningRecord),
+    StoreBackups(StoreBackupsRecord),
 }
 
 /// Evaluates `$body` with the inner record, for any variant.
@@ -158,6 +160,7 @@ macro_rules! with_record {
             MetadataRecord::TopicOrigin($inner) => $body,
             MetadataRecord::Snapshot($inner) => $body,
             MetadataRecord::LogShortening($inner) => $body,
+            MetadataRecord::StoreBackups($inner) => $body,
         }
     };
 }
@@ -241,6 +244,7 @@ fn read(
         TopicOrigin: TopicOriginRecord,
         Snapshot: SnapshotRecord,
         LogShortening: LogShorteningRecord,
+        StoreBackups: StoreBackupsRecord,
     }
 }
 

@@ -16,7 +16,7 @@
 //! | 7 | the configs of links and mirrors, whose logs have a new kind of frame too |
 //! | 8 | the group configs of functions, push subscriptions and captures: an older program would not run them, or keep their secrets |
 //! | 9 | tenants and the growth of topics: an older program would not separate tenants, and would serve held partitions |
-//! | 10 | `LogShorteningRecord`: an older program skips snapshots, so it needs the log from its first record; the configs of [`JOB_OPTIONS_LEVEL`], which it would ignore |
+//! | 10 | `LogShorteningRecord`: an older program skips snapshots, so it needs the log from its first record; the configs of [`JOB_OPTIONS_LEVEL`], which it would ignore; `StoreBackupsRecord`: it would serve a partition that is half restored |
 
 /// The newest record level that this program reads.
 pub const RECORD_LEVEL: i16 = SHORTENING_LEVEL;
@@ -26,6 +26,9 @@ pub const SHORTENING_LEVEL: i16 = 10;
 
 /// The level of strict expected offsets, of redrive topics, and of the newer options of functions and push subscriptions.
 pub const JOB_OPTIONS_LEVEL: i16 = 10;
+
+/// The level of backups in the object store.
+pub const BACKUPS_LEVEL: i16 = 10;
 
 /// The level of tenants and of the growth of topics.
 pub const TENANTS_LEVEL: i16 = 9;

@@ -42,8 +42,9 @@ pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
 pub use level::{
-    FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL, RECORD_LEVEL,
-    RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
+    BACKUPS_LEVEL, FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL,
+    RECORD_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL,
+    TIERING_LEVEL,
 };
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
@@ -58,7 +59,8 @@ pub use remove_topic::RemoveTopicRecord;
 pub use remove_user_scram_credential::RemoveUserScramCredentialRecord;
 pub use snapshot::{LogShorteningRecord, SnapshotPart, SnapshotRecord, SnapshotSummary};
 pub use tiering::{
-    StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord, TopicOriginRecord,
+    StoreBackupsRecord, StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord,
+    TopicOriginRecord,
 };
 pub use topic::TopicRecord;
 pub use unregister_broker::UnregisterBrokerRecord;

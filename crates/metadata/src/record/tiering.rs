@@ -5,6 +5,7 @@
 //! | `StoreStateRecord` (10005) | State int8: 0 unclaimed, 1 restoring, 2 claimed |
 //! | `TopicOriginRecord` (10006) | TopicId uuid, IsRestored bool, Sources []uuid, EndOffsets []int64 |
 //! | `StoreOwnershipRecord` (10010) | IsPaused bool, HasProof bool; with a proof: Generation int64, Id uuid, BrokerEpoch int64, HasPrevious bool; with that: Previous uuid |
+//! | `StoreBackupsRecord` (10013) | None |
 
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
 use ottla_protocol::{BrokerEpoch, Offset, TopicId};
@@ -60,9 +61,29 @@ pub struct StoreProof {
     pub previous: Option<Uuid>,
 }
 
+/// The cluster has begun to back up topics that are not tiered. It precedes the first backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoreBackupsRecord;
+
+schema!(StoreBackupsRecord, key 10_013, reads 0..=0, writes 0);
 schema!(StoreOwnershipRecord, key 10_010, reads 0..=0, writes 0);
 schema!(StoreStateRecord, key 10_005, reads 0..=0, writes 0);
 schema!(TopicOriginRecord, key 10_006, reads 0..=0, writes 0);
+
+impl StoreBackupsRecord {
+    pub(super) fn size_bytes_max(&self) -> usize {
+        8
+    }
+
+    pub(super) fn write(&self, to: &mut FieldWriter) {
+        to.tags(&[]);
+    }
+
+    pub(super) fn read(_: u32, from: &mut FieldReader<'_>) -> Result<Self, MetadataDecodeError> {
+        from.skip_tags()?;
+        Ok(StoreBackupsRecord)
+    }
+}
 
 impl StoreStateRecord {
     pub(super) fn size_bytes_max(&self) -> usize {

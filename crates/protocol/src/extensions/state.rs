@@ -145,7 +145,7 @@ fn in_object_store(kind: StateKind) -> Coverage {
         | StateKind::GroupConfigs
         | StateKind::Jobs
         | StateKind::Offsets => Whole,
-        StateKind::Records => Partly("Only those of tiered topics."),
+        StateKind::Records => Partly("Only those of topics that are tiered or backed up."),
         StateKind::JobSecrets => LeftOut("Set them again."),
         StateKind::DelegationTokens | StateKind::Links => LeftOut("Create them again."),
     }

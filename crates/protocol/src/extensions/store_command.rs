@@ -38,6 +38,13 @@ pub enum StoreCommand {
     },
     /// Returns a [`RestoredTopic`].
     RestoreTopic(RestoreTopic),
+    /// Returns the number and the [`RestoreProgress`](super::store_report::RestoreProgress) of each partition of a topic
+    /// that the broker leads.
+    DescribeRestore(String),
+    /// Asks for a round of backups that begins at or after a time, or now. Returns a [`RequestedRound`].
+    BackUp {
+        since_ms: Option<i64>,
+    },
 }
 
 impl StoreCommand {
@@ -47,8 +54,11 @@ impl StoreCommand {
             StoreCommand::Describe
             | StoreCommand::ListDirectories
             | StoreCommand::CheckSegments { .. }
+            | StoreCommand::DescribeRestore(_)
+            | StoreCommand::BackUp { since_ms: Some(_) }
             | StoreCommand::Prune { dry_run: true, .. }
             | StoreCommand::RestoreTopic(RestoreTopic { dry_run: true, .. }) => None,
+            StoreCommand::BackUp { since_ms: None } => Some("back up".to_owned()),
             StoreCommand::Pause => Some("pause".to_owned()),
             StoreCommand::Claim { .. } => Some("adopt".to_owned()),
             StoreCommand::Supersede(directory) => Some(format!("adopt {directory}")),
@@ -100,13 +110,17 @@ pub enum StoreRelation {
 pub struct DirectoryId {
     pub topic_id: TopicId,
     pub partition: i32,
+    /// It has the partition's backup, and not its tiered segments.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_backup: bool,
 }
 
 impl std::fmt::Display for DirectoryId {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             formatter,
-            "v1/topics/{}/{}",
+            "v1/{}/{}/{}",
+            if self.is_backup { "backups" } else { "topics" },
             self.topic_id.0.simple(),
             self.partition
         )
@@ -118,7 +132,7 @@ pub struct StoreDirectory {
     pub id: DirectoryId,
     /// The topic's name, if the cluster or the store knows it.
     pub topic: Option<String>,
-    /// Whether it belongs to a partition of the cluster that is or was tiered.
+    /// Whether it belongs to a partition of the cluster that is or was tiered, or is backed up.
     pub is_used: bool,
     pub leader: Option<NodeId>,
 }
@@ -155,6 +169,9 @@ pub struct RestoreTopic {
     /// Overrides of the saved configs.
     pub configs: Vec<(String, String)>,
     pub accepts_loss: bool,
+    /// Selects the earlier backups that were kept because the logs did not continue them.
+    #[serde(default)]
+    pub uses_kept: bool,
     pub dry_run: bool,
 }
 
@@ -162,7 +179,8 @@ pub struct RestoreTopic {
 pub struct RestoredTopic {
     pub source_id: TopicId,
     pub source_state: SourceState,
-    /// An earlier request has created the topic. `partitions` and `configs` are then empty.
+    /// An earlier request has created the topic. `configs` is then empty, and `partitions` has a default entry for each
+    /// partition if the topic is still being loaded from a backup.
     pub was_restored_before: bool,
     pub partitions: Vec<RestoredPartition>,
     pub configs: Vec<(String, String)>,
@@ -186,11 +204,30 @@ impl std::fmt::Display for SourceState {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoredPartition {
     pub start: Offset,
     pub end: Offset,
     /// The time of the newest record; `None` without records.
     pub newest_ms: Option<i64>,
     pub missing_segments: usize,
+    /// If the records come from a backup, the time at which the partition had them.
+    #[serde(default)]
+    pub backup_ms: Option<i64>,
+    /// A sentence that names the first object of the backup that is missing or damaged.
+    #[serde(default)]
+    pub damage: Option<String>,
+    /// Whether the backup has earlier states that were kept.
+    #[serde(default)]
+    pub has_kept: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestedRound {
+    /// The time to name in the next request.
+    pub since_ms: i64,
+    pub is_complete: bool,
+    /// How many partitions are backed up.
+    pub partitions: usize,
+    pub progress: super::store_report::RoundProgress,
 }

@@ -105,5 +105,5 @@ async fn outline(partition: Partition, must_lead: bool) -> Option<SegmentSnapsho
 
 async fn stable_offset(partition: Partition) -> Option<Offset> {
     let is_leader = partition.confirm_leadership().await;
-    is_leader.then(|| partition.watermarks().last_stable_offset)
+    (is_leader && !partition.is_half_restored()).then(|| partition.watermarks().last_stable_offset)
 }

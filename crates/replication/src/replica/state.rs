@@ -18,6 +18,7 @@ use super::group_membership::GroupMembership;
 use super::leadership_state::LeadershipState;
 use super::log_failures::LogFailures;
 use super::observers::ReplicaObservers;
+use crate::backup_marks::BackupMarks;
 use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
 use crate::direct::DirectAppends;
@@ -64,6 +65,7 @@ pub(crate) struct ReplicaState {
     pub(crate) traffic: Arc<PartitionTraffic>,
     /// Whether consumers see the partition as empty, because its topic is growing.
     pub(crate) is_held: AtomicBool,
+    pub(crate) backup: BackupMarks,
 }
 
 impl ReplicaState {
@@ -113,6 +115,7 @@ impl ReplicaState {
             witness_gate: WitnessGate::default(),
             traffic: Arc::default(),
             is_held: AtomicBool::new(false),
+            backup: BackupMarks::default(),
             observers,
             clock,
             log,

@@ -76,7 +76,8 @@ impl Log {
         );
         let outcome = match inner.check(&batch, id, condition.as_ref()) {
             SequenceCheck::Valid => {
-                let placed = self.append_batch(inner, id, batch, now_ms);
+                let may_stamp = !condition.is_some_and(|it| it.keeps_timestamps);
+                let placed = self.append_batch(inner, id, batch, may_stamp, now_ms);
                 return AppendOutcome::Appended(placed);
             }
             SequenceCheck::Duplicate(original) => AppendOutcome::Duplicate(original.append_info()),
@@ -91,12 +92,14 @@ impl Log {
         inner: &mut LogInner,
         id: LogId,
         batch: Batch,
+        may_stamp: bool,
         now_ms: i64,
     ) -> AppendInfo {
         let mut header = batch.header;
         header.base_offset = inner.derived.next_offset;
         header.partition_leader_epoch = id.term;
         let is_stamped = inner.config.timestamp_type == TimestampType::LogAppendTime
+            && may_stamp
             && !header.attributes.is_control()
             && !inner.is_mirror();
         if is_stamped {

@@ -56,7 +56,7 @@ pub use foundation::LogFoundation;
 pub use handle::Log;
 pub use metadata_segments::SegmentExtent;
 pub use retention::RetentionHold;
-pub use rewrite_segment::SegmentRepair;
+pub use rewrite_segment::{CompactionPause, SegmentRepair};
 pub use segment_check::SegmentCheck;
 pub(crate) use shared::{LogInner, LogShared};
 pub use types::{

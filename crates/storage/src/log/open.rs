@@ -132,6 +132,7 @@ impl Log {
             rewrite_lock: Mutex::new(()),
             remote_file_lock: Mutex::new(()),
             rewrite_in_progress: AtomicBool::new(false),
+            is_repair_waiting: AtomicBool::new(false),
             run_sets: Default::default(),
             key_heads_lock: Mutex::new(()),
             job_aborts: Default::default(),

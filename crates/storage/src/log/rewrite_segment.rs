@@ -43,11 +43,27 @@ impl RewriteLock {
 
 impl Drop for RewriteLock {
     fn drop(&mut self) {
+        self.0.is_repair_waiting.store(false, Ordering::Relaxed);
         self.0.rewrite_in_progress.store(false, Ordering::Release);
     }
 }
 
+/// While it exists, the log is not compacted, cloned or repaired, so a reader sees one state of it.
+pub struct CompactionPause(RewriteLock);
+
+impl CompactionPause {
+    /// Whether a corrupt segment cannot be repaired until this is dropped.
+    pub fn delays_repair(&self) -> bool {
+        self.0.0.is_repair_waiting.load(Ordering::Relaxed)
+    }
+}
+
 impl Log {
+    /// `None` while segments of the log are being rewritten.
+    pub fn pause_compaction(&self) -> Option<CompactionPause> {
+        RewriteLock::try_acquire(&self.shared).map(CompactionPause)
+    }
+
     /// Starts to rewrite a corrupt segment with its valid frames up to the corruption. Returns
     /// `None` if it is the active segment, does not exist any more, or segments of the log are
     /// being rewritten already. Blocks.
@@ -56,6 +72,7 @@ impl Log {
     /// The disk fails or is full, or an earlier part of the segment is corrupt as well.
     pub fn rewrite_segment(&self, damage: &Corruption) -> io::Result<Option<SegmentRepair>> {
         let Some(rewrite_lock) = RewriteLock::try_acquire(&self.shared) else {
+            self.shared.is_repair_waiting.store(true, Ordering::Relaxed);
             return Ok(None);
         };
         let (segment, interval_bytes) = {

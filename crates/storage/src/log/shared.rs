@@ -51,6 +51,8 @@ pub(crate) struct LogShared {
     pub(crate) remote_file_lock: Mutex<()>,
     /// Set as long as somebody is rewriting segments of this log.
     pub(crate) rewrite_in_progress: AtomicBool,
+    /// Set if a repair has found that flag set.
+    pub(crate) is_repair_waiting: AtomicBool,
     pub(crate) run_sets: RunSets,
     /// Held while the key heads are loaded. Taken before the locks of the runs.
     pub(crate) key_heads_lock: Mutex<()>,

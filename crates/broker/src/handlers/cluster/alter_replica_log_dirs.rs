@@ -73,7 +73,7 @@ fn move_replica(
         .topic(topic)
         .filter(|it| it.partition(partition).is_some());
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    match call.broker.partitions.find(topic.id, partition) {
+    match call.broker.partitions.find_hosted(topic.id, partition) {
         Ok(replica) => {
             call.broker.storage.log_mover.request(
                 (topic.id, partition),

@@ -100,6 +100,10 @@ fn start(
         HIGH_WATERMARK => replica.partition.watermarks().high_watermark,
         offset => Offset(offset),
     };
+    if found.is_some_and(|it| call.broker.defer_deletion(it, &replica.partition, offset)) {
+        let start = replica.partition.watermarks().log_start_offset;
+        return Ok((replica, start));
+    }
     Ok((replica, offset))
 }
 

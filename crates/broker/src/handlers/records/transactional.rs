@@ -219,10 +219,9 @@ fn verify_and_propose(
     };
     let condition = AppendCondition {
         term: Some(leader_epoch),
-        base_offset: None,
         epoch_per_transaction,
         expected,
-        mirror: None,
+        ..AppendCondition::default()
     };
     let partition = partition.clone();
     let (sender, receiver) = oneshot::channel();

@@ -1,10 +1,12 @@
 //! What is wrong with a cluster's object store, and what a restore from it would lose. Pure.
 
+use std::collections::BTreeSet;
+
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::store_report::StoreReport;
 
-use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::findings::{CheckFinding, some_of};
 use crate::survey::ClusterSurvey;
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
@@ -17,7 +19,11 @@ pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         waiting(survey),
         overdue(survey),
         unexplained(survey),
-        compacted(survey),
+        restores(survey),
+        backup(survey),
+        kept(survey),
+        left_empty(survey, true),
+        left_empty(survey, false),
     ];
     of_brokers.chain(of_cluster).flatten().collect()
 }
@@ -90,28 +96,125 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .about(directories.cloned().collect())
 }
 
-fn compacted(survey: &ClusterSurvey) -> Option<CheckFinding> {
+fn restores(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let partitions = || survey.stores.values().flat_map(|report| &report.restores);
+    let names = partitions().map(|(name, progress)| format!("{name} ({}%)", progress.percent));
+    let finding = match partitions().find_map(|(_, progress)| progress.error.as_ref()) {
+        Some(error) => Critical.finding(
+            "store-restoring",
+            format!("these partitions serve no clients, and their restore from the object store fails ({error})"),
+            "check the object store, or copy the object back into it; if the object is lost, restore what is left with \
+             `ottla store restore-topic --accept-loss`",
+        ),
+        None => Warning.finding(
+            "store-restoring",
+            "these partitions serve no clients until they are restored from the object store",
+            "wait; clients retry until a partition is complete",
+        ),
+    };
+    finding.about(names.collect())
+}
+
+fn backup(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let reports = survey
+        .stores
+        .values()
+        .filter_map(|report| report.backup.as_ref());
+    let report = reports.min_by_key(|report| (report.age_ms.is_none(), report.age_ms))?;
+    let mut reason = match report.age_ms {
+        Some(age_ms) => format!(
+            "the last complete backup in the object store began {} s ago",
+            age_ms / 1000
+        ),
+        None => "the object store has no complete backup yet".to_owned(),
+    };
+    reason.extend(
+        report
+            .round
+            .error
+            .iter()
+            .map(|error| format!(", and the next one fails ({error})")),
+    );
+    let delaying = report.round.delaying.clone();
+    reason
+        .extend((!delaying.is_empty()).then_some("; the next one is waiting for these partitions"));
+    let finding = if report.is_overdue {
+        let next = "check whether the object store is paused or reports errors, and whether a partition has no leader, a \
+                    long-running transaction or a large upload; until then, a restore would move groups back that far";
+        Warning.finding("store-backup-overdue", reason, next)
+    } else {
+        Note.finding(
+            "store-backup",
+            reason,
+            "to back up now, run `ottla store backup`",
+        )
+    };
+    Some(CheckFinding {
+        affected: delaying,
+        ..finding
+    })
+}
+
+fn kept(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let partitions = survey
+        .stores
+        .values()
+        .flat_map(|report| &report.kept_backups);
+    let reason = "these partitions have an earlier backup in the object store, which may have records that they have lost";
+    let next = "restore it with `ottla store restore-topic TOPIC --kept --as NAME`, and then delete it with `ottla store prune`";
+    Warning
+        .finding("store-backup-kept", reason, next)
+        .about(partitions.cloned().collect())
+}
+
+/// The topics that are neither tiered nor backed up, each with the groups that would continue without its records.
+fn left_empty(survey: &ClusterSurvey, is_compacted: bool) -> Option<CheckFinding> {
     if survey.stores.is_empty() {
         return None;
     }
-    let topics = survey
-        .topics
-        .iter()
-        .filter(|topic| !topic.is_internal && survey.limits_of(&topic.name).is_compacted);
-    let reason = "compacted topics are not copied to the object store, so a restore would leave these topics empty";
-    let next = "back up compacted topics regularly with `ottla backup FILE --data`";
-    Note.finding("store-lacks-compacted", reason, next)
-        .about(topics.map(|topic| topic.name.to_string()).collect())
+    let topics = survey.topics.iter().filter(|topic| {
+        let limits = survey.limits.get(&topic.name);
+        !topic.is_internal
+            && limits.is_some_and(|it| !it.is_in_store && it.is_compacted == is_compacted)
+    });
+    let described = topics.map(|topic| {
+        let reports = survey
+            .stores
+            .values()
+            .filter_map(|it| it.dependent_groups.get(&*topic.name));
+        (topic.name.to_string(), reports.flatten().cloned())
+    });
+    let (names, groups): (Vec<_>, Vec<_>) = described.unzip();
+    let groups = Vec::from_iter(BTreeSet::from_iter(groups.into_iter().flatten()));
+    let (check, kind) = if is_compacted {
+        ("store-lacks-compacted", "compacted topics")
+    } else {
+        ("store-lacks-topics", "topics")
+    };
+    let mut reason = "a restore from the object store would leave ".to_owned();
+    if !groups.is_empty() {
+        reason = format!(
+            "the groups {} would continue without their input or state, because {reason}",
+            some_of(&groups)
+        );
+    }
+    reason += &format!("these {kind} empty, as they are neither tiered nor backed up");
+    let next = "back them up with `ottla config alter broker --default --set ottla.remote.backup=true`, or set that config \
+                on single topics";
+    Note.finding(check, reason, next).about(names)
 }
 
 #[cfg(test)]
 mod tests {
+    use ottla_protocol::extensions::store_report::{BackupReport, RestoreProgress};
+
     use super::*;
     use crate::findings::verdict;
     use crate::survey::testing::three_brokers;
 
     fn findings(change: impl FnOnce(&mut StoreReport)) -> (&'static str, Vec<&'static str>) {
         let mut survey = three_brokers(&[&[1, 2, 3]]);
+        survey.limits_mut().is_in_store = true;
         change(survey.stores.entry(NodeId(2)).or_default());
         let found = check(&survey);
         (
@@ -156,5 +259,51 @@ mod tests {
         assert_eq!(check(&survey), []);
         survey.stores.insert(NodeId(1), StoreReport::default());
         assert_eq!(check(&survey)[0].affected, ["t"]);
+        let dependent_groups = [("t".to_owned(), ["app".to_owned()].into())].into();
+        survey.stores.insert(
+            NodeId(2),
+            StoreReport {
+                dependent_groups,
+                ..StoreReport::default()
+            },
+        );
+        assert!(
+            check(&survey)[0]
+                .reason
+                .starts_with("the groups app would continue")
+        );
+    }
+
+    #[test]
+    fn the_verdict_includes_backups_and_restores() {
+        let backup = |is_overdue| {
+            findings(|it| {
+                it.backup = Some(BackupReport {
+                    is_overdue,
+                    ..BackupReport::default()
+                })
+            })
+        };
+        assert_eq!(
+            [backup(false), backup(true)],
+            [
+                ("healthy", vec!["store-backup"]),
+                ("degraded", vec!["store-backup-overdue"])
+            ]
+        );
+        let restore = |error| {
+            findings(|it| {
+                it.restores = [("t-0".into(), RestoreProgress { percent: 5, error })].into()
+            })
+            .0
+        };
+        assert_eq!(
+            [restore(None), restore(Some("missing".into()))],
+            ["degraded", "critical"]
+        );
+        assert_eq!(
+            findings(|it| it.kept_backups = vec!["t-0".into()]),
+            ("degraded", vec!["store-backup-kept"])
+        );
     }
 }

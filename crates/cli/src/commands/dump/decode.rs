@@ -126,6 +126,7 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
         }),
         metadata::MetadataRecord::Snapshot(record) => snapshot_json(record),
         metadata::MetadataRecord::LogShortening(_) => json!({"type": "log_shortening"}),
+        metadata::MetadataRecord::StoreBackups(_) => json!({"type": "store_backups"}),
         metadata::MetadataRecord::UnregisterBroker(record) => json!({
             "type": "unregister_broker",
             "broker": record.broker_id.0,

@@ -1,15 +1,20 @@
-//! An object store: its owner, and the segments that a restore would find. Each one's index is read and checked.
+//! An object store: its owner, and the segments and backups that a restore would find. Each one's index is read and checked.
 
+use std::collections::BTreeSet;
 use std::io;
 
-use ottla_broker_state::tiering::{read_metadata, stored_partition, topics_in_store};
+use ottla_broker_state::tiering::{SavedRound, read_metadata, stored_partition, topics_in_store};
 use ottla_client::text::timestamps::format_timestamp;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_platform::clock;
+use ottla_protocol::TopicId;
 use ottla_protocol::records::Batches;
 use ottla_storage::RemoteSegment;
 use ottla_storage::inspect::FoundFrame;
-use ottla_tiering::layout::{ROOT, segment_key, topic_directory};
+use ottla_tiering::backup::{BackupDirectory, BackupManifest, list_topics};
+use ottla_tiering::layout::{
+    BACKUP_OFFSETS, ROOT, backup_segment_key, segment_key, topic_directory,
+};
 use ottla_tiering::object::ObjectIndex;
 use ottla_tiering::{Store, owner};
 use serde_json::{Value, json};
@@ -73,6 +78,7 @@ impl DumpSession<'_> {
                     .await?;
             }
         }
+        self.backups(&store, &image).await?;
         for id in stored
             .into_iter()
             .filter(|id| image.topic_by_id(*id).is_none())
@@ -124,12 +130,115 @@ impl DumpSession<'_> {
             "bytes": bytes, "segments_without_manifest": recovered,
         });
         self.print(&line, &object)?;
-        for segment in &log.manifest.remote.segments {
+        let key_of = |segment: &RemoteSegment| segment_key(segment.object, partition);
+        self.remote_segments(store, &name, &log.manifest.remote.segments, key_of)
+            .await
+    }
+
+    async fn backups(&mut self, store: &Store, image: &MetadataImage) -> Result<(), CommandError> {
+        let round = SavedRound::read(store).await.unwrap_or_else(|error| {
+            self.report_corrupt(BACKUP_OFFSETS, &error.to_string());
+            None
+        });
+        let mut directories = BTreeSet::new();
+        if let Some(round) = round {
+            let line = format!(
+                "the last complete round of backups began at {}",
+                format_timestamp(round.time_ms)
+            );
+            self.print(&line, &json!({"backup_round_ms": round.time_ms}))?;
+            let existing = round
+                .partitions
+                .iter()
+                .filter(|it| image.topic_by_id(*it.0).is_some());
+            directories.extend(
+                existing.flat_map(|(id, count)| (0..).take(*count).map(|number| (id.0, number))),
+            );
+        }
+        let confirmed = directories.clone();
+        for topic_id in list_topics(store).await.map_err(failed)?.into_keys() {
+            let found = BackupDirectory::all_of(store, topic_id)
+                .await
+                .map_err(failed)?;
+            directories.extend(found.iter().map(|it| (topic_id, it.partition)));
+        }
+        for (topic_id, partition) in directories {
+            let (directory, topic) = (
+                BackupDirectory {
+                    topic_id,
+                    partition,
+                },
+                image.topic_by_id(TopicId(topic_id)),
+            );
+            let name =
+                topic.map_or_else(|| directory.path(), |it| format!("{}-{partition}", it.name));
+            let manifest = match directory.read_newest(store).await {
+                Ok(Some(manifest)) => manifest,
+                Ok(None) if !confirmed.contains(&(topic_id, partition)) => continue,
+                Ok(None) => {
+                    self.report_corrupt(&name, &format!("{} has no manifest", directory.path()));
+                    continue;
+                }
+                Err(error) => {
+                    self.report_corrupt(&name, &error.to_string());
+                    continue;
+                }
+            };
+            let topic = topic.map(|it| &*it.name);
+            self.backup(store, (&name, topic), partition, &manifest, false)
+                .await?;
+            for number in &manifest.kept {
+                match directory.read_kept(store, *number).await {
+                    Ok(kept) => {
+                        self.backup(store, (&name, topic), partition, &kept, true)
+                            .await?
+                    }
+                    Err(error) => self.report_corrupt(&name, &error.to_string()),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn backup(
+        &mut self,
+        store: &Store,
+        (name, topic): (&str, Option<&str>),
+        partition: i32,
+        manifest: &BackupManifest,
+        is_kept: bool,
+    ) -> Result<(), CommandError> {
+        let (start, end, bytes) = (manifest.start, manifest.end, manifest.size_bytes());
+        let (kind, time) = (
+            if is_kept { "kept backup" } else { "backup" },
+            format_timestamp(manifest.time_ms),
+        );
+        let object = json!({
+            "topic": topic, "partition": partition, "start_offset": start, "end_offset": end, "bytes": bytes,
+            "backup_ms": manifest.time_ms, "kept": is_kept,
+        });
+        self.print(
+            &format!("{name}: {kind} of {time}, start {start}, end {end}, {bytes} bytes"),
+            &object,
+        )?;
+        let key_of = |segment: &RemoteSegment| backup_segment_key(segment.object, partition);
+        self.remote_segments(store, name, &manifest.objects, key_of)
+            .await
+    }
+
+    async fn remote_segments(
+        &mut self,
+        store: &Store,
+        name: &str,
+        segments: &[RemoteSegment],
+        key_of: impl Fn(&RemoteSegment) -> String,
+    ) -> Result<(), CommandError> {
+        for segment in segments {
             if let Err(error) = self
-                .remote_segment(store, &name, partition, segment)
+                .remote_segment(store, name, &key_of(segment), segment)
                 .await?
             {
-                self.report_corrupt(&name, &error.to_string());
+                self.report_corrupt(name, &error.to_string());
             }
         }
         Ok(())
@@ -140,13 +249,10 @@ impl DumpSession<'_> {
         &mut self,
         store: &Store,
         name: &str,
-        partition: i32,
+        key: &str,
         segment: &RemoteSegment,
     ) -> Result<io::Result<()>, CommandError> {
-        let (key, base) = (
-            segment_key(segment.object, partition),
-            segment.object.base_offset,
-        );
+        let base = segment.object.base_offset;
         let RemoteSegment {
             next_offset,
             size_bytes,
@@ -158,12 +264,12 @@ impl DumpSession<'_> {
             format_timestamp(newest_ms)
         );
         self.print(&line, &json!({"object": key, "start_offset": base, "end_offset": next_offset, "bytes": size_bytes, "newest_ms": newest_ms}))?;
-        let chunks = match ObjectIndex::download(store, segment, partition).await {
+        let chunks = match ObjectIndex::download(store, key, segment).await {
             Ok(index) if self.dump.records => index.chunks,
             checked => return Ok(checked.map(drop)),
         };
         for chunk in chunks {
-            let (mut position, bytes) = match chunk.download(store, segment, partition).await {
+            let (mut position, bytes) = match chunk.download(store, key).await {
                 Ok(bytes) => (chunk.position, bytes),
                 Err(error) => return Ok(Err(error)),
             };
@@ -177,7 +283,7 @@ impl DumpSession<'_> {
                     crc: Ok(()),
                 };
                 position += found.frame.size_bytes() as u64;
-                self.frame(name, &key, &found)?;
+                self.frame(name, key, &found)?;
             }
         }
         Ok(Ok(()))

@@ -12,7 +12,7 @@ const ITEMS_SHOWN_MAX: usize = 50;
 pub(super) struct AdoptionPlan {
     pub(super) store: StoreDescription,
     pub(super) partitions: Vec<CheckedPartition>,
-    /// The directories that belong to no tiered partition of the cluster.
+    /// The directories that belong to no partition of the cluster that is tiered or backed up.
     pub(super) unused: Vec<StoreDirectory>,
 }
 
@@ -152,6 +152,7 @@ mod tests {
     fn plan(relation: StoreRelation, check: Option<SegmentCheck>) -> AdoptionPlan {
         let directory = StoreDirectory {
             id: DirectoryId {
+                is_backup: false,
                 topic_id: TopicId::ZERO,
                 partition: 0,
             },

@@ -3,6 +3,7 @@
 
 mod adopt;
 mod adoption_plan;
+mod backup;
 mod pause;
 mod prune;
 mod restore_topic;

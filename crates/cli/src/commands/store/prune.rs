@@ -16,8 +16,8 @@ const DIRECTORIES_AT_ONCE: usize = 8;
 
 /// Delete the objects in the object store that the cluster neither uses nor has decided to delete
 ///
-/// These are the topics that the cluster does not know, and the segments that an earlier owner of the store wrote
-/// beyond the end of a partition. They are deleted at once and cannot be restored.
+/// These are the topics that the cluster does not know, the segments that an earlier owner of the store wrote beyond
+/// the end of a partition, and the earlier backups that were kept because a partition had lost records. They are deleted at once and cannot be restored.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -1,26 +1,35 @@
 //! `ottla store restore-topic`.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use clap::Args;
 use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::extensions::store_command::{
     RestoreTopic, RestoredTopic, SourceState, StoreCommand,
 };
+use ottla_protocol::extensions::store_report::RestoreProgress;
 use ottla_protocol::{ErrorCode, TopicId};
+use tokio::time::{Instant, sleep};
 
-use super::session::{StoreArgs, StoreSession, check_loss, print_plan};
+use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, check_loss, print_plan};
+use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::properties::{Property, parse_property};
 use crate::table;
 use crate::timestamps::format_timestamp;
 
-/// Create a topic from the segments that a tiered topic has in the object store, without copying them
+/// How long a restore that reports an error may make no progress before the command fails.
+const STALL_MAX: Duration = Duration::from_secs(15);
+
+/// Create a topic from the segments of a tiered topic in the object store, or from a topic's backup there
 ///
-/// The tiered topic may still exist, for example with a partition whose only disk was lost. It may also have been
-/// deleted, until ottla.remote.delete.delay.ms has passed. The new topic has the same offsets and configs. It lacks the
-/// records that were never copied to the store.
+/// The topic may still exist, for example with a partition whose only disk was lost. It may also have been deleted,
+/// until ottla.remote.delete.delay.ms has passed. The new topic has the same offsets and configs. It lacks the records
+/// that were never copied to the store. The segments of a tiered topic are shared, whereas a backup is downloaded, and
+/// each partition serves clients only when it is complete.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -43,9 +52,13 @@ pub(crate) struct RestoreTopicArgs {
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
     config: Vec<Property>,
 
-    /// Continue although some of the topic's segments are missing from the store
+    /// Continue although objects are missing or damaged; a backup is then read in full first, and ends before the damage
     #[arg(long)]
     accept_loss: bool,
+
+    /// Restore the earlier backups that were kept because partitions had lost records
+    #[arg(long)]
+    kept: bool,
 
     #[command(flatten)]
     store: StoreArgs,
@@ -66,6 +79,7 @@ impl RestoreTopicArgs {
             name: self.name.clone().unwrap_or_else(|| self.topic.clone()),
             configs: self.config.clone(),
             accepts_loss: self.accept_loss,
+            uses_kept: self.kept,
             dry_run: true,
         };
         let name = escaped(&request.name);
@@ -73,6 +87,9 @@ impl RestoreTopicArgs {
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
         if plan.was_restored_before {
+            if !self.store.dry_run {
+                wait_for_records(&session, &request.name, plan.partitions.len()).await?;
+            }
             message!("topic {name} has already been restored; nothing was changed");
             return Ok(());
         }
@@ -91,6 +108,9 @@ impl RestoreTopicArgs {
         let restored: RestoredTopic = session
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
+        if restored.partitions.iter().any(|it| it.backup_ms.is_some()) {
+            wait_for_records(&session, &request.name, restored.partitions.len()).await?;
+        }
         wait_for_leaders(&session, &request.name, restored.partitions.len()).await?;
         message!("restored topic {name}");
         Ok(())
@@ -128,6 +148,7 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
         plan.source_id, plan.source_state
     )];
     lines.extend(table::lines(&heads, &rows.collect::<Vec<_>>()));
+    lines.extend(backup_lines(plan));
     lines.push(format!("Configs: {}", configs.join(" ")));
     lines.push(
         "Later records were not copied to the store, so the new topic will lack them and reuse their offsets. The \
@@ -137,11 +158,87 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
     if plan.source_state == SourceState::Existing {
         lines.push(format!("Topic {topic} itself is not changed."));
     }
-    if !configs.iter().any(|config| config == "retention.ms=-1") {
+    let has = |wanted: &str| configs.iter().any(|config| config == wanted);
+    if plan.configs.iter().any(|(key, _)| key == FORWARD_TO) {
+        lines.push("The job of the new topic will be paused. When you resume it with `ottla job resume`, it delivers all \
+         records of the topic, including those that were delivered before.".to_owned());
+    } else if !has("retention.ms=-1") && !has("cleanup.policy=compact") {
         lines.push("The topic's retention applies to the restored records, so old ones can expire at once. To prevent that, \
          add `-c retention.ms=-1`.".to_owned());
     }
     lines
+}
+
+fn backup_lines(plan: &RestoredTopic) -> Vec<String> {
+    let times = plan.partitions.iter().filter_map(|it| it.backup_ms);
+    let mut lines = Vec::from_iter(
+        times
+            .min()
+            .map(|it| format!("The backup has the records up to {}.", format_timestamp(it))),
+    );
+    for (number, partition) in plan.partitions.iter().enumerate() {
+        lines.extend(
+            partition
+                .damage
+                .iter()
+                .map(|damage| format!("Partition {number}: {damage}.")),
+        );
+    }
+    if plan.partitions.iter().any(|it| it.damage.is_some()) {
+        lines.push(
+            "With --accept-loss, such a partition ends before the damage. It is empty if the damage is in the full copy of \
+             a compacted log, because the rest would have outdated values."
+                .to_owned(),
+        );
+    }
+    if plan.partitions.iter().any(|it| it.has_kept) {
+        lines.push("Some partitions have both a current and an earlier backup; --kept selects the earlier one.".to_owned());
+    }
+    lines
+}
+
+/// Waits until the leaders have loaded the backups of so many partitions.
+async fn wait_for_records(
+    session: &StoreSession<'_>,
+    name: &str,
+    partitions: usize,
+) -> Result<(), CommandError> {
+    let mut countdown = Countdown::start("restoring", partitions as u64 * 100);
+    let (mut percents, mut progressed_at) = (BTreeMap::new(), Instant::now());
+    let command = StoreCommand::DescribeRestore(name.to_owned());
+    loop {
+        let (mut error, mut has_leaders) = (None, false);
+        for node in &session.brokers {
+            // If a broker has failed, another one takes over its partitions.
+            let led: Vec<(i32, RestoreProgress)> =
+                session.send_to(*node, &command).await.unwrap_or_default();
+            for (number, progress) in led {
+                has_leaders |= progress.percent < 100;
+                if percents.insert(number, u64::from(progress.percent))
+                    != Some(progress.percent.into())
+                {
+                    progressed_at = Instant::now();
+                }
+                error = error.or(progress
+                    .error
+                    .map(|text| format!("partition {number} is waiting, because {text}")));
+            }
+        }
+        let done: u64 = percents.values().sum();
+        countdown.set(done);
+        if done >= partitions as u64 * 100 {
+            return Ok(());
+        }
+        let error =
+            error.or_else(|| (!has_leaders).then(|| "some partitions have no leader".to_owned()));
+        if let Some(error) = error.filter(|_| progressed_at.elapsed() > STALL_MAX) {
+            return Err(CommandError::Failed(escaped(&format!(
+                "topic {name} is not complete: {error}. The brokers keep trying; if an object is damaged for good, \
+                 delete topic {name}, and restore it again with --accept-loss"
+            ))));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn wait_for_leaders(

@@ -2,14 +2,15 @@
 
 use clap::Subcommand;
 
-use super::{adopt, pause, prune, restore_topic};
+use super::{adopt, backup, pause, prune, restore_topic};
 use crate::failure::CommandError;
 
-/// Pause, adopt and prune the cluster's object store, and restore topics from it
+/// Back up topics to the cluster's object store and restore them from it, or pause, adopt and prune the store
 ///
 /// These commands work only with Ottla, and need the ALTER permission on the cluster.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StoreSubcommand {
+    Backup(backup::BackupArgs),
     Pause(pause::PauseArgs),
     Adopt(adopt::AdoptArgs),
     Prune(prune::PruneArgs),
@@ -19,6 +20,7 @@ pub(crate) enum StoreSubcommand {
 impl StoreSubcommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            StoreSubcommand::Backup(backup) => backup.run().await,
             StoreSubcommand::Pause(pause) => pause.run().await,
             StoreSubcommand::Adopt(adopt) => adopt.run().await,
             StoreSubcommand::Prune(prune) => prune.run().await,

@@ -79,17 +79,7 @@ impl StoreSession<'_> {
         node: NodeId,
         command: &StoreCommand,
     ) -> Result<T, CommandError> {
-        let result = self.client.admin().store_command(node, command).await;
-        result.map_err(|error| {
-            CommandError::Failed(escaped(&match error {
-                ClientError::Rejected {
-                    subject,
-                    code: ErrorCode::InvalidRequest,
-                    detail: Some(detail),
-                } => format!("{subject}: {detail}"),
-                error => error.to_string(),
-            }))
-        })
+        send_command(&self.client, node, command).await
     }
 
     /// Asks for confirmation. Returns `false` in a dry run. `what` is the action: "pause the object store".
@@ -101,6 +91,24 @@ impl StoreSession<'_> {
         self.args.confirm.ask_on_cluster(&self.client, what)?;
         Ok(true)
     }
+}
+
+pub(super) async fn send_command<T: DeserializeOwned>(
+    client: &Client,
+    node: NodeId,
+    command: &StoreCommand,
+) -> Result<T, CommandError> {
+    let result = client.admin().store_command(node, command).await;
+    result.map_err(|error| {
+        CommandError::Failed(escaped(&match error {
+            ClientError::Rejected {
+                subject,
+                code: ErrorCode::InvalidRequest,
+                detail: Some(detail),
+            } => format!("{subject}: {detail}"),
+            error => error.to_string(),
+        }))
+    })
 }
 
 /// Prints a plan. A closed output is an error, because the command has not done its work yet.

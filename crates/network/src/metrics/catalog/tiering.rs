@@ -36,6 +36,31 @@ pub(super) const TIERING: &[MetricDefinition] = &[
         "ottla_remote_store_unusable",
         "1 if the object store is unreachable, is paused, or has not been confirmed to belong to this cluster, otherwise 0.",
     ),
+    gauge(
+        "ottla_remote_backup_age_seconds",
+        "Time since the last complete round of backups began, or 0 if there has been none. A restore would lose the \
+         records of about this period from the topics with ottla.remote.backup=true.",
+    ),
+    gauge(
+        "ottla_remote_backup_overdue",
+        "1 if no round of backups has been completed for three times ottla.remote.backup.interval.ms, otherwise 0.",
+    ),
+    gauge(
+        "ottla_remote_backup_kept_partitions",
+        "Partitions led by this broker that have an earlier backup with records that their log lacks.",
+    ),
+    gauge(
+        "ottla_remote_backup_deferred_deletions",
+        "Partitions of repartition topics whose records this broker deletes after the next round of backups.",
+    ),
+    gauge(
+        "ottla_remote_restoring_partitions",
+        "Partitions led by this broker that serve no clients until they are restored from their backup.",
+    ),
+    counter(
+        "ottla_remote_backup_full_copies_total",
+        "Full copies of partitions that were uploaded for backups.",
+    ),
     counter("ottla_remote_requests_total", "Object store requests."),
     counter(
         "ottla_remote_errors_total",

@@ -1,0 +1,226 @@
+//! The manifest of a backup: an envelope `OTBM` of version 1 with these fields, big-endian.
+//!
+//! | field | bytes |
+//! |---|---|
+//! | a segment snapshot with the start, the end and the objects; the version of its list is the manifest's number | 4 + its size |
+//! | the leader epoch of the last offset; whether the checksum of the last batch is known; that checksum | 4, 1, 4 |
+//! | the time of the manifest and that of the full copy, in ms | 8, 8 |
+//! | `exact_from` and `compacted_to` | 8, 8 |
+//! | whether it is the plan of a restore | 1 |
+//! | the numbers of the kept manifests | 4 + 8 each |
+
+use std::sync::Arc;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ottla_protocol::{LeaderEpoch, Offset};
+use ottla_storage::codec::{
+    MalformedData, decode_envelope, encode_envelope, get_bytes, get_list, put_bytes, put_list,
+};
+use ottla_storage::{RemoteList, RemoteSegment, SegmentSnapshot};
+
+const MAGIC: [u8; 4] = *b"OTBM";
+const VERSION: u16 = 1;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct BackupManifest {
+    pub number: u64,
+    /// The log start offset. The first object can begin before it.
+    pub start: Offset,
+    pub end: Offset,
+    /// Ascending, and without gaps between them.
+    pub objects: Vec<RemoteSegment>,
+    pub(super) last_batch: LastBatch,
+    /// When the partition had this state.
+    pub time_ms: i64,
+    pub(super) full_copy_ms: i64,
+    /// If the backup is cut before this offset, it is not a state that the partition had, because compaction has removed
+    /// records whose successors come later.
+    pub(super) exact_from: Offset,
+    /// How far the leader had compacted its log when it made the full copy.
+    pub(super) compacted_to: Offset,
+    /// A restore has written the manifest, for a log that is to be filled from it.
+    pub is_restore_plan: bool,
+    /// Earlier manifests that the log did not continue. They may have the only copy of their records.
+    pub kept: Vec<u64>,
+}
+
+/// Tells whether a log has the same records as a backup, or only the same offsets.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct LastBatch {
+    pub(super) epoch: LeaderEpoch,
+    /// `None` if compaction has changed or removed the batch.
+    pub(super) crc: Option<u32>,
+}
+
+impl LastBatch {
+    pub(super) fn matches(self, other: LastBatch) -> bool {
+        self.epoch == other.epoch && self.crc.zip(other.crc).is_none_or(|(one, two)| one == two)
+    }
+}
+
+impl BackupManifest {
+    pub fn size_bytes(&self) -> u64 {
+        self.objects.iter().map(|it| it.size_bytes).sum()
+    }
+
+    /// Raises the start, and leaves out the objects below it.
+    pub(super) fn advance_start(&mut self, start: Offset) {
+        self.start = self.start.max(start);
+        self.objects.retain(|it| it.next_offset > start);
+    }
+
+    pub(super) fn encode(&self) -> Bytes {
+        let outline = SegmentSnapshot {
+            log_start_offset: self.start,
+            next_offset: self.end,
+            remote: Arc::new(RemoteList {
+                version: self.number,
+                local_start_offset: Offset::ZERO,
+                segments: self.objects.clone(),
+            }),
+            ..SegmentSnapshot::default()
+        };
+        let mut body = BytesMut::new();
+        put_bytes(&mut body, &outline.encode());
+        body.put_i32(self.last_batch.epoch.0);
+        body.put_u8(self.last_batch.crc.is_some().into());
+        body.put_u32(self.last_batch.crc.unwrap_or(0));
+        for number in [
+            self.time_ms,
+            self.full_copy_ms,
+            self.exact_from.0,
+            self.compacted_to.0,
+        ] {
+            body.put_i64(number);
+        }
+        body.put_u8(self.is_restore_plan.into());
+        put_list(&mut body, &self.kept, |to, number| to.put_u64(*number));
+        encode_envelope(MAGIC, VERSION, &body)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<BackupManifest, MalformedData> {
+        let from = &mut decode_envelope(MAGIC, VERSION, bytes)?;
+        let outline = SegmentSnapshot::decode(&get_bytes(from)?).map_err(|_| MalformedData)?;
+        let (epoch, has_crc, crc) = (from.try_get_i32()?, from.try_get_u8()?, from.try_get_u32()?);
+        let manifest = BackupManifest {
+            number: outline.remote.version,
+            start: outline.log_start_offset,
+            end: outline.next_offset,
+            objects: outline.remote.segments.clone(),
+            last_batch: LastBatch {
+                epoch: LeaderEpoch(epoch),
+                crc: (has_crc != 0).then_some(crc),
+            },
+            time_ms: from.try_get_i64()?,
+            full_copy_ms: from.try_get_i64()?,
+            exact_from: Offset(from.try_get_i64()?),
+            compacted_to: Offset(from.try_get_i64()?),
+            is_restore_plan: from.try_get_u8()? != 0,
+            kept: get_list(from, 8, |from| Ok(from.try_get_u64()?))?,
+        };
+        manifest
+            .is_complete()
+            .then_some(manifest)
+            .ok_or(MalformedData)
+    }
+
+    /// Whether the objects cover exactly the offsets up to the end.
+    pub(super) fn is_complete(&self) -> bool {
+        let first = self
+            .objects
+            .first()
+            .map_or(self.start, |it| it.object.base_offset);
+        let covered = self.objects.iter().try_fold(first, |end, it| {
+            (it.object.base_offset == end && end < it.next_offset).then_some(it.next_offset)
+        });
+        (Offset::ZERO..=self.start).contains(&first)
+            && self.start <= self.end
+            && covered == Some(self.end)
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use ottla_storage::ObjectId;
+    use uuid::Uuid;
+
+    use super::*;
+
+    /// The objects have ten offsets each, and these sizes.
+    pub(in crate::backup) fn manifest(sizes: &[u64]) -> BackupManifest {
+        let object = |(index, size_bytes): (i64, &u64)| RemoteSegment {
+            object: ObjectId {
+                topic_id: Uuid::nil(),
+                base_offset: Offset(index * 10),
+                version: index.unsigned_abs() + 1,
+                nonce: 7,
+            },
+            next_offset: Offset(index * 10 + 10),
+            size_bytes: *size_bytes,
+            index_bytes: 1,
+            max_timestamp: 2,
+            newest_ms: 2,
+        };
+        BackupManifest {
+            number: sizes.len() as u64 + 1,
+            end: Offset(sizes.len() as i64 * 10),
+            objects: (0..).zip(sizes).map(object).collect(),
+            ..BackupManifest::default()
+        }
+    }
+
+    #[test]
+    fn a_manifest_is_decoded_only_if_every_bit_is_intact() {
+        let written = BackupManifest {
+            start: Offset(3),
+            last_batch: LastBatch {
+                epoch: LeaderEpoch(4),
+                crc: Some(0),
+            },
+            time_ms: 5,
+            full_copy_ms: 6,
+            exact_from: Offset(7),
+            compacted_to: Offset(8),
+            is_restore_plan: true,
+            kept: vec![1, 2],
+            ..manifest(&[100, 200])
+        };
+        let bytes = written.encode();
+        assert_eq!(BackupManifest::decode(&bytes).ok(), Some(written));
+        for bit in 0..bytes.len() * 8 {
+            let mut flipped = bytes.to_vec();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(BackupManifest::decode(&flipped).is_err(), "bit {bit}");
+            assert!(BackupManifest::decode(&bytes[..bit / 8]).is_err());
+        }
+    }
+
+    #[test]
+    fn a_manifest_that_lacks_an_object_is_malformed() {
+        for index in 0..3 {
+            let mut lacking = manifest(&[1, 1, 1]);
+            lacking.objects.remove(index);
+            assert!(
+                BackupManifest::decode(&lacking.encode()).is_err(),
+                "{index}"
+            );
+        }
+        assert!(BackupManifest::decode(&manifest(&[]).encode()).is_ok());
+    }
+
+    #[test]
+    fn a_compacted_last_batch_is_compared_by_its_epoch_alone() {
+        let batch = |epoch, crc| LastBatch {
+            epoch: LeaderEpoch(epoch),
+            crc,
+        };
+        assert!(
+            batch(1, Some(5)).matches(batch(1, Some(5)))
+                && batch(1, Some(5)).matches(batch(1, None))
+        );
+        assert!(
+            !batch(1, Some(5)).matches(batch(1, Some(6)))
+                && !batch(1, None).matches(batch(2, None))
+        );
+    }
+}

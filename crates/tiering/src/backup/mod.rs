@@ -1,0 +1,26 @@
+//! Backups of the partitions that are not tiered. All records stay on the disks, and only a restore reads a backup.
+//!
+//! A backup is one full copy of the log, followed by increments. A numbered manifest lists their objects, and the highest
+//! number counts. Every manifest describes a state that the partition really had. Backups are not part of the Raft log.
+//!
+//! The modules, in reading order:
+//!
+//! - `manifest` defines a manifest, and `directory` reads and writes them.
+//! - `next_step` decides what a leader uploads, and `writer` uploads it.
+//! - `cleanup` deletes the objects that are no longer needed.
+//! - `restore_plan` checks a backup and prepares its restore, and `loader` appends its records to the new log.
+
+mod cleanup;
+mod directory;
+mod loader;
+mod manifest;
+mod next_step;
+mod restore_plan;
+mod writer;
+
+pub use cleanup::{StoredBackupTopic, list_topics};
+pub use directory::BackupDirectory;
+pub use loader::BackupLoader;
+pub use manifest::BackupManifest;
+pub use restore_plan::DamagedObject;
+pub use writer::{BackupProgress, BackupRules};

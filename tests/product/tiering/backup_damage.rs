@@ -1,0 +1,176 @@
+//! Backups whose objects are lost or damaged, and logs that have lost what their backups have.
+
+use std::fs;
+use std::path::Path;
+
+use ottla_tests::{BrokerProcess, Suite};
+
+use super::backups::{backup_files, on_demand, run, start};
+use super::tiered_restore::{RESTORE, owner_of};
+use super::tiered_safety::{copy_directory, wait_for_finding};
+use crate::product::common::run::{offline, ottla_line};
+use crate::product::common::tiered_topic::{DirectoryStore, TestTopic, eventually};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone(
+        "a_damaged_backup_is_named_and_never_skipped",
+        damaged_increment,
+    );
+    suite.standalone(
+        "a_leader_replaces_a_backup_that_has_lost_an_object",
+        healing,
+    );
+    suite.standalone(
+        "a_restored_partition_waits_for_its_missing_object_or_manifest",
+        waiting,
+    );
+    suite.standalone(
+        "a_log_that_has_lost_records_does_not_replace_its_backup",
+        kept,
+    );
+}
+
+/// The backup has an object for each 100 of the 300 records.
+fn three_objects(broker: &BrokerProcess, name: &'static str) -> TestTopic {
+    let topic = TestTopic::create(&broker.bootstrap(), name, "-c retention.ms=-1");
+    for first in [0, 100, 200] {
+        // A round in between would add an object.
+        run(broker, "store backup");
+        topic.produce(first..first + 100);
+    }
+    run(broker, "store backup");
+    topic
+}
+
+fn flip_a_bit(file: &Path) {
+    let mut bytes = fs::read(file).expect("it is there");
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(file, bytes).expect("it can be written");
+}
+
+fn name_of(file: &Path) -> &str {
+    file.file_name()
+        .and_then(|it| it.to_str())
+        .expect("it has a name")
+}
+
+fn damaged_increment() {
+    let store = DirectoryStore::new();
+    let broker = start(on_demand(&store));
+    let topic = three_objects(&broker, "t");
+    let damaged = &backup_files(&store, ".segment")[1];
+    flip_a_bit(damaged);
+    offline(&["dump", &store.url(), "--records"]).fail();
+    ottla_line(&broker, "store restore-topic t --as whole --yes")
+        .fail()
+        .expect_error_text(name_of(damaged));
+    wait_for_finding(&broker, "store-restoring", name_of(damaged));
+    run(&broker, "topic delete whole --yes");
+    run(
+        &broker,
+        "store restore-topic t --as rest --yes --accept-loss",
+    )
+    .expect_text(name_of(damaged));
+    TestTopic::existing(&topic.at, "rest").expect(0..100);
+}
+
+fn healing() {
+    let store = DirectoryStore::new();
+    let mut broker = start(on_demand(&store));
+    let topic = three_objects(&broker, "t");
+    let lost = &backup_files(&store, ".segment")[1];
+    fs::remove_file(lost).expect("it is there");
+    ottla_line(&broker, "store restore-topic t --as copy --yes")
+        .fail()
+        .expect_text(name_of(lost));
+    run(&broker, "store backup");
+    run(
+        &broker,
+        "store restore-topic t --as copy --yes -c ottla.remote.backup=false",
+    );
+    TestTopic::existing(&topic.at, "copy").expect(0..300);
+    run(&broker, "topic delete copy --yes");
+    eventually("only the backup of t is left", || {
+        run(&broker, "store backup");
+        backup_files(&store, ".manifest").len() == 1
+    });
+
+    flip_a_bit(&backup_files(&store, ".manifest")[0]);
+    broker.restart().expect("it starts");
+    run(&broker, "store backup");
+    wait_for_finding(&broker, "store-backup-kept", "t-0");
+    run(&broker, "store prune --yes");
+    run(&broker, "store restore-topic t --as again --yes");
+    TestTopic::existing(&topic.at, "again").expect(0..300);
+}
+
+fn waiting() {
+    let store = DirectoryStore::new();
+    let broker = start(on_demand(&store));
+    three_objects(&broker, "no-manifest");
+    let manifests = backup_files(&store, ".manifest");
+    let before = backup_files(&store, ".segment");
+    three_objects(&broker, "no-object");
+    let lost = backup_files(&store, ".segment")
+        .into_iter()
+        .rfind(|it| !before.contains(it))
+        .expect("an object");
+    three_objects(&broker, "intact");
+    drop(broker);
+    let (directory, aside) = (manifests[0].parent(), store.0.path().join("aside"));
+    let manifests = backup_files(&store, ".manifest")
+        .into_iter()
+        .filter(|it| it.parent() == directory);
+    manifests.for_each(|it| fs::remove_file(it).expect("it is there"));
+    fs::rename(&lost, &aside).expect("it is there");
+
+    let broker = start(on_demand(&store).with(RESTORE, &owner_of(&store)));
+    TestTopic::existing(&broker.bootstrap(), "intact").expect(0..300);
+    wait_for_finding(&broker, "store-restoring", "no-object-0 (66%)");
+    assert!(broker.log().contains(name_of(&lost)) && broker.log().contains("has no manifest"));
+    fs::rename(&aside, &lost).expect("it is there");
+    TestTopic::existing(&broker.bootstrap(), "no-object").expect(0..300);
+    wait_for_finding(&broker, "store-restoring", "no-manifest-0 (0%)");
+}
+
+/// The broker goes back to an older copy of its disk, and writes other records at the offsets of the lost ones.
+fn kept() {
+    let (store, copy) = (
+        DirectoryStore::new(),
+        tempfile::tempdir().expect("there is room"),
+    );
+    let mut broker = start(on_demand(&store));
+    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
+    topic.produce(0..100);
+    broker.terminate().expect("it stops");
+    copy_directory(&broker.data_directory(), copy.path());
+    broker.start_again().expect("it starts");
+    topic.produce(100..200);
+    run(&broker, "store backup");
+    broker.terminate().expect("it stops");
+    fs::remove_dir_all(broker.data_directory()).expect("it is there");
+    copy_directory(copy.path(), &broker.data_directory());
+    broker.start_again().expect("it starts");
+    TestTopic::existing(&topic.at, "t").produce(1_000..1_100);
+    ottla_line(&broker, "store adopt --yes")
+        .fail()
+        .expect_text("t-0: the store ends at offset 200");
+    run(&broker, "store adopt --yes --accept-loss");
+    run(&broker, "store backup");
+    wait_for_finding(&broker, "store-backup-kept", "t-0");
+    run(&broker, "store restore-topic t --as newest --yes");
+    TestTopic::existing(&topic.at, "newest").expect((0..100).chain(1_000..1_100));
+    run(&broker, "store restore-topic t --as earlier --yes --kept");
+    TestTopic::existing(&topic.at, "earlier").expect(0..200);
+    eventually("the kept backup is pruned", || {
+        run(&broker, "store prune --yes");
+        !offline(&["dump", &store.url()])
+            .succeed()
+            .stdout
+            .contains("kept backup")
+    });
+    ottla_line(&broker, "store restore-topic t --as gone --yes --kept")
+        .fail()
+        .expect_error_text("leave out --kept");
+}
