@@ -211,6 +211,48 @@ tests:
               runbook: docs/operate/alerts.md#ottlatieringstalled
   - interval: 1m
     input_series:
+      - { series: 'ottla_remote_backup_overdue{job="ottla", instance="b1"}', values: 1+0x30 }
+      - { series: 'ottla_remote_backup_overdue{job="ottla", instance="b2"}', values: 1+0x30 }
+      - { series: 'ottla_remote_backup_overdue{job="other", instance="b3"}', values: 0+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaBackupOverdue }
+      - eval_time: 25m
+        alertname: OttlaBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: ottla }
+            exp_annotations:
+              summary: "The backups in the object store are overdue."
+              runbook: docs/operate/alerts.md#ottlabackupoverdue
+  - interval: 1m
+    input_series:
+      - { series: 'ottla_remote_backup_kept_partitions{job="ottla", instance="b1"}', values: 1+0x30 }
+      - { series: 'ottla_remote_backup_kept_partitions{job="ottla", instance="b2"}', values: 0+0x30 }
+      - { series: 'ottla_remote_backup_kept_partitions{job="other", instance="b3"}', values: 0+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaBackupKept }
+      - eval_time: 25m
+        alertname: OttlaBackupKept
+        exp_alerts:
+          - exp_labels: { severity: warning, job: ottla }
+            exp_annotations:
+              summary: "Some partitions may have lost records that an earlier backup in the object store contains."
+              runbook: docs/operate/alerts.md#ottlabackupkept
+  - interval: 1m
+    input_series:
+      - { series: 'ottla_remote_restoring_partitions{job="ottla", instance="b1"}', values: 2+0x19 0+0x20 }
+      - { series: 'ottla_remote_restoring_partitions{job="ottla", instance="b2"}', values: 0+0x19 1+0x20 }
+      - { series: 'ottla_remote_restoring_partitions{job="other", instance="b3"}', values: 4+0x19 0+0x20 }
+    alert_rule_test:
+      - { eval_time: 25m, alertname: OttlaRestoreUnfinished }
+      - eval_time: 35m
+        alertname: OttlaRestoreUnfinished
+        exp_alerts:
+          - exp_labels: { severity: warning, job: ottla }
+            exp_annotations:
+              summary: "Some partitions have been waiting for their restore from the object store for 30 minutes."
+              runbook: docs/operate/alerts.md#ottlarestoreunfinished
+  - interval: 1m
+    input_series:
       - { series: 'ottla_group_lag_seconds{group="g", topic="t", partition="0"}', values: 900+0x30 }
       - { series: 'ottla_group_lag_seconds{group="h", topic="t", partition="0"}', values: 5+0x30 }
     alert_rule_test:

@@ -105,6 +105,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot copy segments to the object store."
           runbook: docs/operate/alerts.md#ottlatieringstalled
+      - alert: OttlaBackupOverdue
+        expr: max by (job) (ottla_remote_backup_overdue) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups in the object store are overdue."
+          runbook: docs/operate/alerts.md#ottlabackupoverdue
+      - alert: OttlaBackupKept
+        expr: sum by (job) (ottla_remote_backup_kept_partitions) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some partitions may have lost records that an earlier backup in the object store contains."
+          runbook: docs/operate/alerts.md#ottlabackupkept
+      - alert: OttlaRestoreUnfinished
+        expr: sum by (job) (ottla_remote_restoring_partitions) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some partitions have been waiting for their restore from the object store for 30 minutes."
+          runbook: docs/operate/alerts.md#ottlarestoreunfinished
       - alert: OttlaGroupLagging
         expr: max by (job, group, topic) (ottla_group_lag_seconds) > 600
         for: 10m
