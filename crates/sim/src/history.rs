@@ -307,6 +307,7 @@ pub struct CompactedReplica {
 #[derive(Debug, Clone, Default)]
 pub struct RunHistory {
     pub tiering: TieringHistory,
+    pub backups: crate::backup_history::BackupHistory,
     pub jobs: JobHistory,
     pub functions: FunctionHistory,
     pub capture: CaptureHistory,

@@ -6,7 +6,8 @@
 //!
 //! - [`history`] records what the clients observed, in order, and what the disks contained at the end.
 //! - [`queue_history`], [`tiering_history`], [`recovery_history`] and [`job_history`] do the same for share groups,
-//!   tiered storage, recoveries, jobs and links, [`growth_history`] for a topic that grows, and
+//!   tiered storage, recoveries, jobs and links, [`growth_history`] for a topic that grows,
+//!   [`backup_history`] for backups in the object store, and
 //!   [`everything_history`] for a run with all features.
 //! - [`oracle`] checks the invariants that a history must satisfy, with one file for each.
 //! - `world` runs the brokers, clients and faults. It is compiled only with `--cfg ottla_sim`.
@@ -14,6 +15,7 @@
 //! `cargo xtask sim` builds and runs the simulator. A build without that flag contains only the oracle and its
 //! tests.
 
+pub mod backup_history;
 pub mod everything_history;
 pub mod growth_history;
 pub mod history;

@@ -18,6 +18,7 @@ fn main() -> std::process::ExitCode {
         ("queue", RunFocus::Queue),
         ("witness", RunFocus::Witnesses),
         ("tiered", RunFocus::Tiered),
+        ("backups", RunFocus::Backups),
         ("recovery", RunFocus::Recovery),
         ("power", RunFocus::Power),
         ("jobs", RunFocus::Jobs),

@@ -47,7 +47,7 @@ pub(crate) fn marker_key(key: &str, marked_ms: i64) -> String {
 }
 
 /// The name that a marker marks for deletion, and when the marker was written.
-pub(crate) fn parse_marker(name: &str) -> Option<(&str, i64)> {
+pub fn parse_marker(name: &str) -> Option<(&str, i64)> {
     let (marked, time) = name.split_once(MARKER)?;
     Some((marked, time.parse().ok()?))
 }

@@ -163,8 +163,13 @@ fn kept() {
     TestTopic::existing(&topic.at, "newest").expect((0..100).chain(1_000..1_100));
     run(&broker, "store restore-topic t --as earlier --yes --kept");
     TestTopic::existing(&topic.at, "earlier").expect(0..200);
+    ottla_line(&broker, "store prune --topic typo --yes")
+        .fail()
+        .expect_error_text("no topic named typo");
+    run(&broker, "store prune --topic newest --yes");
+    run(&broker, "store restore-topic t --as again --dry-run --kept");
     eventually("the kept backup is pruned", || {
-        run(&broker, "store prune --yes");
+        run(&broker, "store prune --topic t --yes");
         !offline(&["dump", &store.url()])
             .succeed()
             .stdout

@@ -21,6 +21,13 @@ const OF_TIERING: [&str; 5] = [
     "ignore-clones",
     "sweep-unknown-topics",
 ];
+/// Likewise those of backups in the object store.
+const OF_BACKUPS: [&str; 4] = [
+    "increment-with-hole",
+    "full-copy-without-lock",
+    "half-restored-backed-up",
+    "offsets-read-after-backups",
+];
 /// Likewise those of copies, recoveries and bad disks.
 const OF_RECOVERY: [&str; 6] = [
     "rejected-start-advances",
@@ -89,10 +96,11 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let by_workload: [(&str, &[&str]); 10] = [
+    let by_workload: [(&str, &[&str]); 11] = [
         ("groups", &OF_GROUPS),
         ("queue", &OF_QUEUES),
         ("tiered", &OF_TIERING),
+        ("backups", &OF_BACKUPS),
         ("recovery", &OF_RECOVERY),
         ("power", &OF_POWER),
         ("jobs", &OF_JOBS),

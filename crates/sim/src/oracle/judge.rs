@@ -42,6 +42,13 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("tiered_reads_stay", tiering::tiered_reads_stay),
     ("clone_is_prefix", tiering::clone_is_prefix),
     ("restored_is_equal", tiering::restored_is_equal),
+    ("backup_is_a_state", super::backups::backup_is_a_state),
+    ("backup_only_grows", super::backups::backup_only_grows),
+    (
+        "offsets_follow_backups",
+        super::backups::offsets_follow_backups,
+    ),
+    ("backup_is_restored", super::backups::backup_is_restored),
     ("stale_copy_never_joins", recovery::stale_copy_never_joins),
     ("committed_kept_or_saved", recovery::committed_kept_or_saved),
     ("one_cluster", recovery::one_cluster),

@@ -2,6 +2,7 @@
 //! violations.
 
 mod acked_never_lost;
+mod backups;
 pub(crate) mod captures;
 mod commits_stay;
 mod everything;

@@ -194,6 +194,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
                 .map(|id| format!("ottla.remote.restore.cluster.id={id}")),
         );
     }
+    if swarm.has_backups {
+        set.extend(workload::BACKUP_SETTINGS.map(str::to_owned));
+    }
     let mut config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
     if let Some(bytes) = swarm.memory_budget_bytes {
         config.log.memory_budget_bytes = bytes;

@@ -17,6 +17,7 @@
 //! - [`trace`]: a checksum of everything that happened;
 //! - [`run`](mod@run): from a seed to a result.
 
+mod backup_watch;
 mod broker;
 mod evidence;
 mod group_counts;

@@ -80,6 +80,8 @@ pub enum RunFocus {
     Queue,
     /// A tiered topic and its clones alone, in a short run that ends with a restore.
     Tiered,
+    /// Topics that are backed up to the object store, in a short run that ends with a restore.
+    Backups,
     /// Copies of brokers, moves, lost majorities and stalled disks, in a short run.
     Recovery,
     /// Power cuts while records are only in write-ahead logs, in a short run.
@@ -108,6 +110,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Witnesses => RunConfig::with_witnesses(seed),
             RunFocus::Groups => RunConfig::with_only_group(seed),
             RunFocus::Tiered => RunConfig::with_tiering(seed),
+            RunFocus::Backups => RunConfig::with_backups(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Functions => RunConfig::with_functions(seed),
@@ -178,6 +181,9 @@ impl SimulationRun {
         let shared = RunState::new(&swarm);
         let clients = if swarm.has_everything {
             workload::start_everything(&mut sim, mix(seed ^ 4), &swarm, &shared, store)
+        } else if swarm.has_backups {
+            sim.client("backups", workload::run_backups(shared.clone(), store));
+            vec!["backups".to_owned()]
         } else if swarm.is_tiered {
             let disks = brokers
                 .iter()
@@ -314,6 +320,9 @@ impl SimulationRun {
         self.nemesis.lose_all_disks(&mut self.sim);
         while !self.step()? {
             self.nemesis.undo_what_is_over(&mut self.sim);
+            if self.swarm.has_backups {
+                self.nemesis.isolate_if_asked(&mut self.sim);
+            }
         }
         Ok(())
     }
@@ -373,6 +382,7 @@ fn acknowledged(history: &RunHistory) -> usize {
         .sum();
     history.events.iter().filter(is_acknowledged).count()
         + tiered
+        + history.backups.written.len()
         + history.jobs.scheduled.len()
         + history.jobs.accepted.len()
         + history.functions.inputs.len()

@@ -17,7 +17,9 @@ use ottla_tiering::{MultipartUpload, Store, StoreProvider, StoreResult};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
+use super::backup_watch::{note_deletion, note_write};
 use super::workload::{chance, now, random_below, random_duration};
+use crate::backup_history::BackupHistory;
 
 const SLOW_LISTING: Duration = Duration::from_secs(3);
 /// A segment of a topic that the cluster does not know. It appears once the cluster has claimed the store.
@@ -34,6 +36,8 @@ pub(super) struct StoreState {
     /// A broker that is to be cut off from the others, and when.
     pub(super) to_isolate: Option<(Duration, i32)>,
     pub(super) deleted_too_early: Vec<String>,
+    /// The workload moves it into the history when it ends.
+    pub(super) backups: BackupHistory,
     /// The cluster whose disks are all lost.
     pub(super) lost_cluster: Option<String>,
     deleted: BTreeSet<String>,
@@ -137,6 +141,7 @@ impl StoreProvider for SimStore {
             }
             state.last_written = key.to_owned();
             state.objects.insert(key.to_owned(), bytes);
+            note_write(&state.objects, key, &mut state.backups);
             Ok(())
         }))
     }
@@ -147,6 +152,7 @@ impl StoreProvider for SimStore {
                 return Err(ErrorKind::AlreadyExists.into());
             }
             state.objects.insert(key.to_owned(), content);
+            note_write(&state.objects, key, &mut state.backups);
             if !std::mem::replace(&mut state.is_claimed, true) {
                 state
                     .objects
@@ -223,6 +229,7 @@ impl StoreProvider for SimStore {
         Box::pin(self.call(move |state| {
             tracing::debug!(key, "An object is deleted");
             state.objects.remove(key).ok_or(ErrorKind::NotFound)?;
+            note_deletion(&state.objects, key, &mut state.backups);
             if state.is_in_newest_manifest(key) {
                 state.deleted_too_early.push(key.to_owned());
             }

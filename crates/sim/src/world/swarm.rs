@@ -107,6 +107,8 @@ pub(super) struct RunConfig {
     pub(super) has_witnesses: bool,
     /// Whether the only clients are those of a tiered topic.
     pub(super) is_tiered: bool,
+    /// Whether their topics are backed up instead.
+    pub(super) has_backups: bool,
     /// Whether the only clients use delayed records, retries and expected offsets.
     pub(super) has_jobs: bool,
     pub(super) has_functions: bool,
@@ -188,6 +190,7 @@ impl RunConfig {
             reassigns_replicas: moves,
             has_witnesses: false,
             is_tiered: false,
+            has_backups: false,
             has_jobs: false,
             has_functions: false,
             has_captures: false,
@@ -262,6 +265,7 @@ impl RunConfig {
             reassigns_replicas: false,
             has_witnesses: false,
             is_tiered: false,
+            has_backups: false,
             has_jobs: false,
             has_functions: false,
             has_captures: false,
@@ -354,6 +358,18 @@ impl RunConfig {
             _ => {}
         }
         config
+    }
+
+    /// The same with topics that are backed up. No acknowledged record is lost.
+    pub(super) fn with_backups(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            is_tiered: true,
+            has_backups: true,
+            pause_ms_max: 4_000,
+            loses_a_disk: Random::new(mix(seed ^ 15)).chance(1, 7),
+            ..RunConfig::with_only_group(seed)
+        }
     }
 
     /// Whether a group or a tiered topic has the only clients; faults then aim at the brokers

@@ -66,7 +66,8 @@ impl BackupLoader {
             _ => {
                 return Err(io::Error::other(format!(
                     "the manifest of the backup in {} was missing or damaged when the restore began, or has been \
-                     removed since; delete the topic, and restore it with `ottla store restore-topic`",
+                     removed since; restore the topic again with `ottla store restore-topic TOPIC --as NAME`, and only then \
+                     delete this one",
                     directory.path()
                 )));
             }

@@ -24,7 +24,7 @@ use crate::layout::backup_segment_key;
 use crate::leader::Copier;
 use crate::store::{Store, StoreResult, count};
 
-const OBJECT_BYTES_MAX: u64 = if cfg!(ottla_sim) { 4 << 10 } else { 256 << 20 };
+const OBJECT_BYTES_MAX: u64 = if cfg!(ottla_sim) { 1 << 10 } else { 256 << 20 };
 /// A full copy keeps the log from being compacted, so it does not wait for a store that is down.
 const ATTEMPTS_PER_OBJECT: usize = 3;
 const VISITS_BETWEEN_SWEEPS: u32 = 12;

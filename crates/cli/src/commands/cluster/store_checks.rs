@@ -104,7 +104,7 @@ fn restores(survey: &ClusterSurvey) -> Option<CheckFinding> {
             "store-restoring",
             format!("these partitions serve no clients, and their restore from the object store fails ({error})"),
             "check the object store, or copy the object back into it; if the object is lost, restore what is left with \
-             `ottla store restore-topic --accept-loss`",
+             `ottla store restore-topic TOPIC --accept-loss --as NAME`",
         ),
         None => Warning.finding(
             "store-restoring",
@@ -161,7 +161,7 @@ fn kept(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .values()
         .flat_map(|report| &report.kept_backups);
     let reason = "these partitions have an earlier backup in the object store, which may have records that they have lost";
-    let next = "restore it with `ottla store restore-topic TOPIC --kept --as NAME`, and then delete it with `ottla store prune`";
+    let next = "restore it with `ottla store restore-topic TOPIC --kept --as NAME`, and then delete it with `ottla store prune --topic TOPIC`";
     Warning
         .finding("store-backup-kept", reason, next)
         .about(partitions.cloned().collect())
@@ -199,8 +199,8 @@ fn left_empty(survey: &ClusterSurvey, is_compacted: bool) -> Option<CheckFinding
         );
     }
     reason += &format!("these {kind} empty, as they are neither tiered nor backed up");
-    let next = "back them up with `ottla config alter broker --default --set ottla.remote.backup=true`, or set that config \
-                on single topics";
+    let next = "back up a topic with `ottla config alter topic TOPIC --set ottla.remote.backup=true`, or make that the \
+                default with `ottla config alter broker --default --set ottla.remote.backup=true`";
     Note.finding(check, reason, next).about(names)
 }
 

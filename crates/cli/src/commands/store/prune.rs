@@ -17,13 +17,18 @@ const DIRECTORIES_AT_ONCE: usize = 8;
 /// Delete the objects in the object store that the cluster neither uses nor has decided to delete
 ///
 /// These are the topics that the cluster does not know, the segments that an earlier owner of the store wrote beyond
-/// the end of a partition, and the earlier backups that were kept because a partition had lost records. They are deleted at once and cannot be restored.
+/// the end of a partition, and the earlier backups that were kept because a partition had lost records. They are
+/// deleted at once and cannot be restored.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla store prune --dry-run      list the objects
-  ottla store prune")]
+  ottla store prune
+  ottla store prune --topic orders")]
 pub(crate) struct PruneArgs {
+    /// Delete only the objects of topics with this name
+    #[arg(long)]
+    topic: Option<String>,
     #[command(flatten)]
     store: StoreArgs,
 }
@@ -38,7 +43,7 @@ struct PruneTarget {
 impl PruneArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let session = self.store.connect().await?;
-        let targets = find_targets(&session).await?;
+        let targets = find_targets(&session, self.topic.as_deref()).await?;
         if targets.is_empty() {
             message!("the object store has no unexplained objects; nothing was changed");
             return Ok(());
@@ -84,8 +89,20 @@ impl PruneArgs {
     }
 }
 
-async fn find_targets(session: &StoreSession<'_>) -> Result<Vec<PruneTarget>, CommandError> {
-    let directories: Vec<StoreDirectory> = session.send(&StoreCommand::ListDirectories).await?;
+async fn find_targets(
+    session: &StoreSession<'_>,
+    topic: Option<&str>,
+) -> Result<Vec<PruneTarget>, CommandError> {
+    let mut directories: Vec<StoreDirectory> = session.send(&StoreCommand::ListDirectories).await?;
+    if let Some(topic) = topic {
+        directories.retain(|it| it.topic.as_deref() == Some(topic));
+        if directories.is_empty() {
+            return Err(CommandError::Failed(format!(
+                "the object store has no topic named {}; `ottla store prune --dry-run` lists what can be deleted",
+                escaped(topic)
+            )));
+        }
+    }
     let mut countdown = Countdown::start("searching the object store", directories.len() as u64);
     let searches = stream::iter(directories).map(|directory| async move {
         let broker = if directory.is_used {

@@ -136,7 +136,11 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
         ">START",
         ">END",
         "NEWEST RECORD",
-        ">MISSING SEGMENTS",
+        if plan.partitions.iter().any(|it| it.backup_ms.is_some()) {
+            ">MISSING OBJECTS"
+        } else {
+            ">MISSING SEGMENTS"
+        },
     ];
     let configs: Vec<_> = plan
         .configs

@@ -113,14 +113,7 @@ impl FaultScheduler {
     pub(in crate::world) fn tick(&mut self, sim: &mut Sim<'_>, faulty_for: Duration) {
         let now = sim.elapsed();
         self.undo_what_is_over(sim);
-        let asked = self.brokers[&1]
-            .store
-            .lock()
-            .to_isolate
-            .take_if(|it| it.0 <= now);
-        if let Some((_, broker)) = asked.filter(|_| self.active_faults.is_empty()) {
-            self.inject_fault(sim, InjectedFault::IsolateFromBrokers, broker);
-        }
+        self.isolate_if_asked(sim);
         self.record_durable_lengths(now);
         if now >= self.next_at {
             if self.swarm.is_focused() {
@@ -162,6 +155,19 @@ impl FaultScheduler {
         }
         if self.brokers_join_at.is_some() {
             self.start_later_brokers();
+        }
+    }
+
+    /// Cuts off the broker that the object store or a client has named.
+    pub(in crate::world) fn isolate_if_asked(&mut self, sim: &mut Sim<'_>) {
+        let now = sim.elapsed();
+        let asked = self.brokers[&1]
+            .store
+            .lock()
+            .to_isolate
+            .take_if(|it| it.0 <= now);
+        if let Some((_, broker)) = asked.filter(|_| self.active_faults.is_empty()) {
+            self.inject_fault(sim, InjectedFault::IsolateFromBrokers, broker);
         }
     }
 

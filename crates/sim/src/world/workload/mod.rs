@@ -11,12 +11,14 @@
 //! - `groups`: the members of a consumer or streams group, all on one host;
 //! - `queue`: the producer and the workers of a share group, all on one host;
 //! - `tiered`: the clients of a tiered topic and its clones, all on one host;
+//! - `backups`: the clients of topics that are backed up to the object store, all on one host;
 //! - `jobs`: the clients of delayed records, retries and expected offsets, all on one host;
 //! - `growth`: the clients of a topic that grows, all on one host;
 //! - `everything`: the clients of all features side by side, and a standby cluster;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
+mod backups;
 mod bank;
 mod committer;
 mod compacted_writer;
@@ -36,6 +38,7 @@ mod tiered;
 mod topic_creator;
 mod writer;
 
+pub(super) use backups::{BACKUP_SETTINGS, run_backups};
 pub(super) use bank::{EndOutcome, SimTransactionalProducer, TransactionVersion};
 pub(super) use connect::{RETRY_DELAY, client_config};
 pub(super) use everything::{SchemaRegistrar, start_everything};
