@@ -391,7 +391,10 @@ mod tests {
         for name in keys::all().map(|key| key.name) {
             let known = dynamic_topic_default_setting(name).is_some();
             let of_kafka = kafka_setting_names().any(|one| one == name);
-            assert!(of_kafka || known == (name == "ottla.flush"), "{name}");
+            assert!(
+                of_kafka || known == ["ottla.flush", "ottla.remote.backup"].contains(&name),
+                "{name}"
+            );
         }
     }
 

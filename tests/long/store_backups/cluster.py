@@ -39,7 +39,7 @@ class Cluster:
 
     def start(self, *settings: str) -> None:
         self.brokers = [self._spawn(it, [*self.settings, *settings]) for it in range(3)]
-        until("the cluster is ready", lambda: (self.attempt("cluster describe --json") or "").count('"address"') >= 3)
+        until("the cluster is ready", lambda: (self.attempt("cluster describe --json") or "").count('"address"') >= 3, 240)
 
     def _spawn(self, index: int, settings: list[str]) -> subprocess.Popen[bytes]:
         port, data = self.port + index, self.lab.directory / f"broker-{index + 1}"

@@ -4,14 +4,13 @@
 //! machine never writes one, and a corrupt log is detected by checksums in the storage layer.
 
 use ottla_protocol::records::restored::RESTORING;
-
-use crate::config::BACKUP_SOURCE;
 use std::sync::Arc;
 
 use super::image::DELETED_TOPICS_MAX;
 use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
+use crate::config::BACKUP_SOURCE;
 use crate::config::{MIRROR_HISTORY, needs_jobs_level, uses_growth};
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,

@@ -67,7 +67,7 @@ pub const EXTENSIONS: &[Extension] = &[
         CONNECTION_REPORT_TAG,
     ),
     report(
-        "The status of the object store",
+        "The status of the object store, its backups and restores",
         &[ApiKey::DescribeLogDirs],
         STORE_REPORT_TAG,
     ),
