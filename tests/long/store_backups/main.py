@@ -107,7 +107,7 @@ def speed(lab: Lab) -> None:
     cluster.ottla(f"config alter topic t --set {ALL}")
     full = mib / seconds(lambda: cluster.ottla("store backup"))
     file = lab.directory / "t.backup"
-    cluster.ottla(f"backup {file} --topic t")
+    cluster.ottla(f"backup {file} --topic t --data")
     os.sync()
     from_store = restored("a", "store restore-topic t --as a --yes")
     from_file = restored("b", f"restore {file} --topic t --as b")
@@ -127,6 +127,8 @@ def latency(lab: Lab) -> None:
     def p99() -> float:
         return float(json.loads(cluster.ottla("perf produce --topic load -n 10000 --rate 1000 --linger-ms 0 --json"))["latency_ms"]["p99"])
 
+    # The first run waits for the writes of the fill.
+    p99()
     alone = p99()
     cluster.ottla(f"config alter topic t --set {ALL}")
     with ThreadPoolExecutor() as threads:
