@@ -41,6 +41,7 @@ const SUITES: &[NamedSuite] = &[
     ("recovery", product::recovery::suite),
     ("replicas", product::replicas::suite),
     ("tiering", product::tiering::suite),
+    ("lookups", product::lookups::suite),
     ("backups", product::backups::suite),
     ("mirrors", product::mirrors::suite),
     ("lifecycle", product::lifecycle::suite),

@@ -3,8 +3,8 @@
 import contextlib
 import sqlite3
 
-from common import records, workers
-from common.lab import Lab, check, run, say
+from common import lookups, records, workers
+from common.lab import Lab, check, run, say, until
 
 CUSTOMERS = ["ann", "bob", "cho", "dev", "eve", "fay", "gus"]
 
@@ -35,6 +35,10 @@ def compare(lab: Lab, topic: str, database: str, claim: str) -> None:
 def example(lab: Lab) -> None:
     lab.start_cluster()
     lab.ottla("topic", "create", "orders", "-p", "3", "-c", "retention.ms=-1")
+    # A read model that only changes the key needs no database: a function writes it to a topic with an index.
+    lab.ottla("topic", "create", "orders.by-id", "-p", "3", "-c", "cleanup.policy=compact", "-c", "ottla.key.index=latest")
+    lab.ottla("function", "create", "by-id", "--topic", "orders", "--to", "orders.by-id", "--from", "earliest",
+              "--jq", ".value.customer = .key | .key = (.value.id | tostring)")
 
     place_orders(lab, range(1, 101))
     project(lab, "orders", "live.db")
@@ -51,6 +55,12 @@ def example(lab: Lab) -> None:
     # A clone has the offsets of its source, so the offsets in rebuilt.db are valid for both topics.
     project(lab, "orders", "rebuilt.db")
     compare(lab, "orders", "rebuilt.db", "the replayed projection catches up with the log")
+
+    def customer_of(order: int) -> str:
+        return str(until(f"order {order} can be looked up", lambda: lookups.newest(lab.registry, "orders.by-id", str(order)))["customer"])
+
+    wrong = [it for it in range(1, 151) if customer_of(it) != CUSTOMERS[it % len(CUSTOMERS)]]
+    check(not wrong, "one request finds each order by its ID", wrong)
 
 
 if __name__ == "__main__":

@@ -42,10 +42,10 @@ def quiet_moment_ms() -> float:
 def example(lab: Lab) -> None:
     lab.start_cluster()
     lab.ottla("topic", "create", EVENTS, "-p", str(PARTITIONS), "-c", "ottla.expected.offsets=strict",
-              "-c", "retention.ms=-1", "-c", "message.timestamp.type=LogAppendTime")
-    lab.ottla("topic", "create", SNAPSHOTS, "-p", str(PARTITIONS), "-c", "cleanup.policy=compact")
-    warehouse = Store(lab.bootstrap)
-    checkouts = [Store(lab.bootstrap) for _ in range(CHECKOUTS)]
+              "-c", "ottla.key.index=history", "-c", "retention.ms=-1", "-c", "message.timestamp.type=LogAppendTime")
+    lab.ottla("topic", "create", SNAPSHOTS, "-p", str(PARTITIONS), "-c", "cleanup.policy=compact", "-c", "ottla.key.index=latest")
+    warehouse = Store(lab.bootstrap, lab.registry)
+    checkouts = [Store(lab.bootstrap, lab.registry) for _ in range(CHECKOUTS)]
     rush = threading.Barrier(CHECKOUTS)
 
     say("An old program receives 5 teapots and sells 2, with one event of version 1 for each item.")

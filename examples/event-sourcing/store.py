@@ -4,9 +4,9 @@ import json
 from dataclasses import asdict, dataclass
 from typing import Any, Iterator
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition, murmur2
+from confluent_kafka import KafkaError, KafkaException, Producer, murmur2
 
-from common import records
+from common import lookups, records
 
 EVENTS = "stock.events"
 SNAPSHOTS = "stock.snapshots"
@@ -20,10 +20,10 @@ class Stock:
     # The offset of the last event that this state includes.
     offset: int = -1
 
-    def after(self, record: Message) -> "Stock":
-        event = upcast(records.value(record))
+    def after(self, record: dict[str, Any]) -> "Stock":
+        event = upcast(record["value"])
         change = {"received": +1, "sold": -1}[event["type"]] * event["quantity"]
-        return Stock(self.left + change, record.offset() or 0)
+        return Stock(self.left + change, record["offset"])
 
 
 def upcast(event: dict[str, Any]) -> dict[str, Any]:
@@ -38,16 +38,9 @@ def partition_of(product: str) -> int:
 class Store:
     """Each thread needs its own, because a conflict fails all records in the producer's batch."""
 
-    def __init__(self, bootstrap: str) -> None:
+    def __init__(self, bootstrap: str, http: str) -> None:
         self.producer = Producer({**records.producer_settings(bootstrap), "linger.ms": 0})
-        self.consumer = Consumer({
-            **records.settings(bootstrap),
-            "group.id": "stock",
-            "enable.auto.commit": False,
-            "enable.partition.eof": True,
-            "auto.offset.reset": "earliest",
-            "fetch.wait.max.ms": 10,
-        })
+        self.http = http
 
     def append(self, product: str, event: dict[str, Any], expected: int | None) -> bool:
         """Appends the event, unless the product has an event after the expected offset."""
@@ -63,7 +56,7 @@ class Store:
     def load(self, product: str) -> Stock:
         """Applies the events since the last snapshot, and saves a new snapshot if there were many."""
         stock = self.snapshot(product)
-        events = list(self.read(EVENTS, product, stock.offset + 1))
+        events = list(self.events(product, after=stock.offset))
         for record in events:
             stock = stock.after(record)
         if len(events) >= EVENTS_PER_SNAPSHOT:
@@ -71,20 +64,21 @@ class Store:
         return stock
 
     def snapshot(self, product: str) -> Stock:
-        snapshots = list(self.read(SNAPSHOTS, product, 0))
-        return Stock(**records.value(snapshots[-1])) if snapshots else Stock()
+        return Stock(**lookups.newest(self.http, SNAPSHOTS, product) or {})
 
     def replay(self, product: str, until_ms: float = float("inf")) -> Stock:
         """Rebuilds the state at a time from the events alone."""
         stock = Stock()
-        for record in self.read(EVENTS, product, 0):
-            if record.timestamp()[1] > until_ms:
+        for record in self.events(product, after=-1):
+            if record["timestamp"] > until_ms:
                 break
             stock = stock.after(record)
         return stock
 
-    def read(self, topic: str, product: str, offset: int) -> Iterator[Message]:
-        self.consumer.assign([TopicPartition(topic, partition_of(product), offset)])
-        while not (record := records.poll(self.consumer)).error():
-            if records.key(record) == product:
-                yield record
+    def events(self, product: str, after: int) -> Iterator[dict[str, Any]]:
+        """One request returns up to 1,000 events, however many other products the partition has."""
+        more = True
+        while more:
+            [page] = lookups.look_up(self.http, EVENTS, product, history="true", after=after)
+            yield from page["records"]
+            after, more = page["read_through"], page["more"]

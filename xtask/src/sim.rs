@@ -20,12 +20,13 @@ use crate::shell::{self, CommandResult};
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
 /// The simulator's options for its workloads. The help of `--workload` describes them.
-const WORKLOAD_OPTIONS: [&str; 13] = [
+const WORKLOAD_OPTIONS: [&str; 14] = [
     "--workload=groups",
     "--workload=queue",
     "--workload=witness",
     "--workload=tiered",
     "--workload=backups",
+    "--workload=lookups",
     "--workload=recovery",
     "--workload=power",
     "--workload=jobs",
@@ -65,6 +66,7 @@ pub(crate) struct SimArgs {
     /// `queue`: the same with a share group and its dead letters; `witness`: ordinary runs in which partitions
     /// have two replicas and a witness; `tiered`: short runs with a tiered topic, clones and a restore;
     /// `backups`: short runs with topics that are backed up to the object store, and a restore;
+    /// `lookups`: short runs with lookups of keys in a compacted topic and a tiered one;
     /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks; `power`: short runs
     /// with power cuts while records are only in write-ahead logs; `jobs`: short runs with delayed records, retries and
     /// expected offsets; `functions`: short runs with a function and a push subscription;

@@ -117,6 +117,7 @@ pub struct FetchComponents {
     pub sessions: Mutex<FetchSessionCache>,
     /// Fetches that are waiting for records.
     pub purgatory: Purgatory,
+    pub lookups: crate::key_lookup::KeyLookups,
 }
 
 /// The members and offsets of groups.

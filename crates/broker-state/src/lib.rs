@@ -19,6 +19,7 @@
 //! - [`leader`] finds the current leader of a partition, and [`preferred_leader`] returns leadership to the
 //!   preferred replica.
 //! - [`fetch_session`], [`purgatory`] and [`producer_ids`] hold state that the handlers share.
+//! - [`key_lookup`] finds the records of a key.
 //! - [`stored_users`] looks up users, and [`authorizer`] and [`access`] check their permissions.
 //! - [`errors`] maps errors to Kafka's error codes.
 //! - [`schemas`] holds parsed schemas, checks permissions for subjects, and validates records.
@@ -44,6 +45,7 @@ pub mod groups;
 pub mod growth;
 pub mod internal_topics;
 pub mod jobs;
+pub mod key_lookup;
 pub mod leader;
 pub mod limits;
 pub mod links;

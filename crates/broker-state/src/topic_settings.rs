@@ -10,6 +10,7 @@ use ottla_metadata::config::{
 };
 use ottla_metadata::topic_name::{is_internal, is_repartition_topic};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::lookup::KeyIndex;
 use ottla_protocol::records::commands::CommandKinds;
 use ottla_protocol::records::{CheckRules, Compression, TimestampType};
 use ottla_replication::{PartitionThrottle, ReplicaSelection};
@@ -205,6 +206,11 @@ fn log_config(config: &TopicConfig, producer_expiration: Duration) -> LogConfig 
         retains_from_append: false,
         is_waiting: config.forwarding.is_some(),
         has_key_index: config.has_key_index(),
+        key_index: config.key_index.max(if config.expected_offsets {
+            KeyIndex::Latest
+        } else {
+            KeyIndex::None
+        }),
         tiering: config.remote_storage_enable.then(|| tiering_config(config)),
     }
 }

@@ -55,10 +55,7 @@ impl LogMaintenance {
                 Arc::downgrade(broker),
                 Arc::clone(network),
             )),
-            tokio::spawn(maintain_runs(
-                Arc::clone(&broker.metadata_cache),
-                Arc::clone(&broker.partitions),
-            )),
+            tokio::spawn(maintain_runs(broker)),
             tokio::spawn(compact(cleaner, Arc::clone(&broker.partitions))),
         ];
         for directory in broker.storage.directories.iter() {

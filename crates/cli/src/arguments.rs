@@ -104,6 +104,7 @@ pub(crate) enum OttlaCommand {
     Plan(plan::PlanCommand),
     Produce(Box<produce::ProduceArgs>),
     Consume(Box<consume::ConsumeArgs>),
+    Get(Box<crate::commands::get::GetArgs>),
     #[command(subcommand)]
     Perf(perf::PerfCommand),
     Dump(dump::DumpArgs),

@@ -12,6 +12,7 @@ const TASKS: [(&str, &[&str]); 8] = [
         &[
             "produce",
             "consume",
+            "get",
             "topic",
             "group",
             "schema",

@@ -1,7 +1,10 @@
-//! The schemas of this broker's registry that one user may read, for decoding records.
+//! The schemas of this broker's registry that one user may read, for decoding and encoding records.
 
-use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
-use ottla_record_formats::{DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource};
+use ottla_broker_state::schemas::{SubjectRights, readable_schema_key, subject_of};
+use ottla_record_formats::encode::PartEncoder;
+use ottla_record_formats::{
+    DataFormat, DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource,
+};
 
 pub(crate) struct ReadableSchemas<'a>(pub(crate) SubjectRights<'a>);
 
@@ -25,4 +28,28 @@ impl SchemaSource for ReadableSchemas<'_> {
             Err(why) => Err(DecodeError::UnreadableSchema(name, why.0)),
         }
     }
+}
+
+/// Encodes a key or a value that a user has typed. The format `schema` means the latest one of the topic. May block.
+pub(crate) fn encode_text(
+    rights: SubjectRights<'_>,
+    (topic, part): (&str, RecordPart),
+    format: DataFormat,
+    text: &str,
+) -> Result<Vec<u8>, String> {
+    let encoder = if format == DataFormat::Schema {
+        let image = rights.broker.metadata_cache.current();
+        let subject = subject_of(image.registry(), topic, part);
+        let latest = image
+            .registry()
+            .latest(&subject)
+            .filter(|_| rights.shows(&subject));
+        let latest =
+            latest.ok_or_else(|| format!("the subject {topic}-{} has no schema", part.name()))?;
+        let found = ReadableSchemas(rights).find(topic, part, SchemaName::Id(latest.id));
+        PartEncoder::Schema(found.map_err(|it| it.to_string())?, None)
+    } else {
+        PartEncoder::Format(format)
+    };
+    encoder.encode(text.as_bytes()).map(Vec::from)
 }

@@ -85,14 +85,25 @@ impl JobRunner {
         let partitions = image
             .job_topics()
             .flat_map(|topic| (0..).take(topic.partitions.len()).map(|it| (topic.id, it)));
-        let replicas =
-            partitions.filter_map(|(topic_id, it)| self.broker.partitions.find(topic_id, it).ok());
+        let replicas = Vec::from_iter(
+            partitions.filter_map(|(topic_id, it)| self.broker.partitions.find(topic_id, it).ok()),
+        );
+        let logs = || replicas.iter().map(|it| it.partition.log());
         page.sample(
             "ottla_key_index_keys",
-            replicas
-                .map(|it| it.partition.log().key_heads_count())
-                .sum::<usize>(),
+            logs().map(|it| it.key_heads_count()).sum::<usize>(),
         );
+        let recent = BTreeMap::from_iter(logs().map(|it| {
+            (
+                it.directory().path().to_owned(),
+                it.directory().recent_keys_count(),
+            )
+        }));
+        page.sample(
+            "ottla_key_lookup_recent_keys",
+            recent.values().sum::<usize>(),
+        );
+        self.broker.fetches.lookups.write_metrics(page);
         page.sample(
             "ottla_unexpected_offsets_total",
             self.broker.statuses.jobs.unexpected_offsets.get(),

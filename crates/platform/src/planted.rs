@@ -112,6 +112,12 @@ pub enum PlantedBug {
     HalfRestoredBackedUp,
     /// A round saves the offsets that groups have after the backups.
     OffsetsReadAfterBackups,
+    /// A lookup finds records that are not replicated yet, as the key heads would.
+    LookupOfUncommitted,
+    /// A lookup is answered without a confirmation of leadership.
+    LookupWithoutConfirmation,
+    /// A lookup is not repeated although compaction may have replaced its record.
+    NoSecondSearch,
 }
 
 impl PlantedBug {
@@ -134,7 +140,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 53] = [
+        pub const ALL: [PlantedBug; 56] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -188,6 +194,9 @@ mod sim {
             PlantedBug::FullCopyWithoutLock,
             PlantedBug::HalfRestoredBackedUp,
             PlantedBug::OffsetsReadAfterBackups,
+            PlantedBug::LookupOfUncommitted,
+            PlantedBug::LookupWithoutConfirmation,
+            PlantedBug::NoSecondSearch,
         ];
 
         /// Whether it is active.
@@ -256,6 +265,9 @@ mod sim {
                 PlantedBug::FullCopyWithoutLock => "full-copy-without-lock",
                 PlantedBug::HalfRestoredBackedUp => "half-restored-backed-up",
                 PlantedBug::OffsetsReadAfterBackups => "offsets-read-after-backups",
+                PlantedBug::LookupOfUncommitted => "lookup-of-uncommitted",
+                PlantedBug::LookupWithoutConfirmation => "lookup-without-confirmation",
+                PlantedBug::NoSecondSearch => "no-second-search",
             }
         }
     }

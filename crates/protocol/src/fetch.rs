@@ -16,12 +16,14 @@
 //! | partitions[]: records | bytes | 4+ |
 //! | partitions[]: tags 0 diverging_epoch, 1 current_leader, 2 snapshot_id | | 12+ |
 //! | tag 0 node_endpoints[] | | 16+ |
+//! | tag 10000, the report of a [lookup](crate::extensions::lookup) | JSON | 12+ |
 //!
 //! From version 12 on lengths are compact and every struct ends with its tagged fields. A partition without
 //! records has an empty byte array, never null: librdkafka takes null for a broken response.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::extensions::lookup::{LOOKUP_TAG, LookupReport};
 use crate::frame_part::FramePart;
 use crate::frame_writer::FrameWriter;
 use crate::response::EncodeError;
@@ -39,14 +41,17 @@ pub struct FetchResponse {
     pub responses: Vec<FetchTopicResponse>,
     /// Endpoints of the leaders in `current_leader` of the partitions.
     pub node_endpoints: Vec<NodeEndpoint>,
+    /// Only in the response to a lookup, which names no leaders.
+    pub lookup: Option<Box<LookupReport>>,
 }
 
 impl FetchResponse {
-    /// The size of all records.
+    /// The size of all records. For a lookup, it is at least what the broker has read.
     pub fn records_bytes(&self) -> usize {
         let topics = self.responses.iter();
         let partitions = topics.flat_map(|topic| &topic.partitions);
-        partitions.map(|it| it.records.size_bytes()).sum()
+        let returned: usize = partitions.map(|it| it.records.size_bytes()).sum();
+        returned.max(self.lookup.as_ref().map_or(0, |it| it.read_bytes))
     }
 }
 
@@ -177,7 +182,13 @@ impl FetchResponse {
         for topic in self.responses {
             writer.topic(topic)?;
         }
-        if version >= 16 && !self.node_endpoints.is_empty() {
+        if let Some(report) = self.lookup.filter(|_| writer.flexible) {
+            let json = serde_json::to_vec(&report).expect("a report has only numbers and text");
+            for number in [1, LOOKUP_TAG.unsigned_abs(), json.len() as u32] {
+                put_unsigned_varint(writer.buffer(), number);
+            }
+            writer.buffer().put_slice(&json);
+        } else if version >= 16 && !self.node_endpoints.is_empty() {
             writer.node_endpoints(&self.node_endpoints)?;
         } else {
             writer.no_tagged_fields();

@@ -335,6 +335,7 @@ fn give_null_records_zero_bytes(response: &mut FetchResponse) -> bool {
 /// Converts kafka-protocol's response to ours, with the records split in two to test that slices are joined.
 fn to_fetch_response(known: FetchResponse) -> fetch::FetchResponse {
     fetch::FetchResponse {
+        lookup: None,
         throttle_time_ms: known.throttle_time_ms,
         error_code: known.error_code,
         session_id: known.session_id,

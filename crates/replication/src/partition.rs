@@ -194,6 +194,15 @@ impl Partition {
         }
     }
 
+    /// The last stable offset, also of a partition that is [held](Self::set_held).
+    pub fn stable_end(&self) -> Offset {
+        let marks = self.watermarks();
+        self.state
+            .log
+            .last_stable_offset(marks.high_watermark)
+            .max(marks.log_start_offset)
+    }
+
     /// A held partition takes writes, but has no stable or visible record, and retention does not apply to it.
     pub fn set_held(&self, is_held: bool) {
         if self.state.is_held.swap(is_held, Ordering::AcqRel) != is_held {

@@ -308,6 +308,7 @@ pub struct CompactedReplica {
 pub struct RunHistory {
     pub tiering: TieringHistory,
     pub backups: crate::backup_history::BackupHistory,
+    pub lookups: crate::lookup_history::LookupHistory,
     pub jobs: JobHistory,
     pub functions: FunctionHistory,
     pub capture: CaptureHistory,

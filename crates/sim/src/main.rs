@@ -19,6 +19,7 @@ fn main() -> std::process::ExitCode {
         ("witness", RunFocus::Witnesses),
         ("tiered", RunFocus::Tiered),
         ("backups", RunFocus::Backups),
+        ("lookups", RunFocus::Lookups),
         ("recovery", RunFocus::Recovery),
         ("power", RunFocus::Power),
         ("jobs", RunFocus::Jobs),

@@ -1,5 +1,6 @@
 //! Settings of one log. The caller resolves them from topic and broker settings.
 
+use ottla_protocol::extensions::lookup::KeyIndex;
 use ottla_protocol::records::TimestampType;
 
 /// When an append is complete.
@@ -66,6 +67,8 @@ pub struct LogConfig {
     pub retains_from_append: bool,
     /// The log has runs by key, for expected offsets and for canceling waiting records.
     pub has_key_index: bool,
+    /// The runs that lookups of keys need (`ottla.key.index`).
+    pub key_index: KeyIndex,
     /// `None` without `remote.storage.enable`.
     pub tiering: Option<TieringConfig>,
 }
@@ -114,6 +117,7 @@ impl Default for LogConfig {
             is_waiting: false,
             retains_from_append: false,
             has_key_index: false,
+            key_index: KeyIndex::None,
             tiering: None,
         }
     }

@@ -18,6 +18,7 @@ mod ids;
 pub mod inspect;
 mod key_heads;
 mod log;
+mod lookup;
 mod mirror;
 mod producer_states;
 mod recent_writes;
@@ -54,12 +55,13 @@ pub use log::{
     LogState, OnCorruption, ReadError, ReadSlices, RecoveryReport, RetentionHold, SegmentCheck,
     SegmentExtent, SegmentRepair, TimestampOffset, is_corruption,
 };
+pub use lookup::{KeyAnswer, KeyPage, KeyQuery, KeySearchError};
 pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 pub use remote_list::{
     ObjectId, REMOTE_SEGMENTS_MAX, RemoteChange, RemoteEdit, RemoteList, RemoteSegment,
 };
-pub use runs::DueCursor;
+pub use runs::{DRAFT_BYTES_MAX, DueCursor, RunDraft};
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
 pub use wal::{WalOptions, WalStats};

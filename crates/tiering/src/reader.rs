@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::fetch::FetchAbortedTransaction;
-use ottla_protocol::records::Batches;
+use ottla_protocol::records::{Batch, Batches};
 use ottla_replication::{FetchIsolation, Partition, PartitionWaiter, ReadData};
 use ottla_storage::{ReadSlices, RemoteSegment};
 use parking_lot::Mutex;
@@ -106,6 +106,46 @@ impl RemoteReader {
             )
         };
         Ok(until_cached(partition, read).await?.records)
+    }
+
+    /// Waits for the chunk with an offset. Returns its batches from there on, without markers and aborted batches, and the
+    /// offset after them.
+    pub async fn read_committed(
+        self: &Arc<Self>,
+        partition: &Partition,
+        offset: Offset,
+    ) -> io::Result<(Vec<Batch>, Offset)> {
+        let read = || {
+            let list = partition.log().remote_list();
+            let [segment, following @ ..] = list.segments_from(offset) else {
+                return Err(io::Error::other(
+                    "the records are no longer in the object store",
+                ));
+            };
+            let cached = CachedSegment {
+                reader: self,
+                partition,
+                segment,
+            };
+            let index = cached.index()?;
+            let [chunk, later @ ..] = index.value.chunks_from(offset) else {
+                return Ok((Vec::new(), segment.next_offset));
+            };
+            let bytes = cached.chunk(chunk);
+            cached.read_ahead(later, following);
+            let mut batches = Batches(bytes?)
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(io::Error::other)?;
+            cached.mark_read(chunk);
+            batches.retain(|Batch { header, .. }| {
+                let is_aborted = || index.value.aborted.iter().any(|it| it.contains(header));
+                header.next_offset() <= segment.next_offset
+                    && !header.attributes.is_control()
+                    && !is_aborted()
+            });
+            Ok((batches, chunk.next_offset.min(segment.next_offset)))
+        };
+        until_cached(partition, read).await
     }
 
     fn try_read(

@@ -5,6 +5,7 @@ import os
 import random
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -27,12 +28,20 @@ def loss(lab: Lab) -> None:
     interval = 10
     cluster = Cluster(lab, ALL, f"ottla.remote.backup.interval.ms={interval * 1000}")
     cluster.ottla("topic create t -p 6 -r 3")
-    load = [lab.program, "perf", "produce", "--topic", "t", "-n", "1000000", "--rate", "1000", "--linger-ms", "0", "-b", lab.bootstrap]
-    producer = lab.start(load, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    producer = lab.start([lab.program, "produce", "t", "--key-separator", ":", "-b", lab.bootstrap], stdin=subprocess.PIPE, bufsize=0)
+    is_over = threading.Event()
+
+    def write() -> None:
+        # Each partition gets a record at each step, so its oldest lost record is hardly newer than its newest restored one.
+        while producer.stdin and not is_over.wait(0.05):
+            producer.stdin.write("".join(f"{key}:value\n" for key in range(60)).encode())
+
+    threading.Thread(target=write).start()
     # The topic is in the saved metadata after 30 seconds.
     time.sleep(35)
     round_seconds = seconds(lambda: cluster.ottla("store backup"))
     time.sleep(interval - 0.5)
+    is_over.set()
     lost_at = time.time()
     cluster.lose_all_disks()
     producer.kill()

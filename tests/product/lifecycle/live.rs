@@ -238,6 +238,7 @@ impl LiveState {
         for line in [
             "tenant create acme --admin User:ann --storage 1G --partitions 12 --require partitions<=4",
             "topic create acme.in acme.out acme.now acme.side idle",
+            "config alter topic acme.in --set ottla.key.index=history",
             "topic create acme.later -c ottla.forward.to=acme.now",
             "config alter group acme.workers --set share.auto.offset.reset=earliest",
             "function create acme.double --topic acme.in --to acme.out --jq .value*=2",
@@ -256,7 +257,10 @@ impl LiveState {
     pub(crate) fn use_all(&mut self, cluster: &LiveCluster) {
         let (site, number) = (&cluster.site, self.uses);
         self.uses += 1;
-        site.run(&format!("produce acme.in --value {}", FIRST_NAME + number));
+        site.run(&format!(
+            "produce acme.in --key use --value {}",
+            FIRST_NAME + number
+        ));
         site.run(&format!("produce acme.later --value {number} --delay 2s"));
         let consumed = site.run("consume acme.in -f earliest -g acme.billing -n 1");
         assert_eq!(consumed.stdout.trim(), (FIRST_NAME + number).to_string());
@@ -329,6 +333,14 @@ impl LiveState {
         let (site, inputs) = (&cluster.site, FIRST_NAME..FIRST_NAME + self.uses);
         let doubled = Vec::from_iter(inputs.clone().map(|it| (2 * it).to_string()));
         eventually(&json!(doubled), || json!(site.values("acme.out")));
+        let history = site.run("get acme.in use --history --after -1 --partition 0");
+        assert_eq!(
+            (history.stdout, &*history.stderr),
+            (
+                String::from_iter(inputs.clone().map(|it| format!("{it}\n"))),
+                ""
+            )
+        );
         let delivered = Vec::from_iter((0..self.uses).map(|it| it.to_string()));
         eventually(&json!(delivered), || json!(site.values("acme.now")));
         for body in inputs.map(|it| it.to_string()) {

@@ -132,6 +132,11 @@ fn waiting() {
     fs::rename(&aside, &lost).expect("it is there");
     TestTopic::existing(&broker.bootstrap(), "no-object").expect(0..300);
     wait_for_finding(&broker, "store-restoring", "no-manifest-0 (0%)");
+    run(
+        &broker,
+        "store restore-topic no-manifest --as found --yes --accept-loss",
+    );
+    TestTopic::existing(&broker.bootstrap(), "found").expect(0..300);
 }
 
 /// The broker goes back to an older copy of its disk, and writes other records at the offsets of the lost ones.

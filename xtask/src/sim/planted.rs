@@ -28,6 +28,12 @@ const OF_BACKUPS: [&str; 4] = [
     "half-restored-backed-up",
     "offsets-read-after-backups",
 ];
+/// Likewise those of lookups of keys.
+const OF_LOOKUPS: [&str; 3] = [
+    "lookup-of-uncommitted",
+    "lookup-without-confirmation",
+    "no-second-search",
+];
 /// Likewise those of copies, recoveries and bad disks.
 const OF_RECOVERY: [&str; 6] = [
     "rejected-start-advances",
@@ -96,11 +102,12 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let by_workload: [(&str, &[&str]); 11] = [
+    let by_workload: [(&str, &[&str]); 12] = [
         ("groups", &OF_GROUPS),
         ("queue", &OF_QUEUES),
         ("tiered", &OF_TIERING),
         ("backups", &OF_BACKUPS),
+        ("lookups", &OF_LOOKUPS),
         ("recovery", &OF_RECOVERY),
         ("power", &OF_POWER),
         ("jobs", &OF_JOBS),

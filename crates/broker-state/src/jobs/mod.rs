@@ -2,7 +2,7 @@
 //!
 //! - [`board`] has the cluster's time and the status of each job, for the request handlers.
 //! - [`principal`] records whose permissions a job has, and keeps clients from using the IDs of jobs.
-//! - [`runs`] keeps the index files of waiting topics and of topics with expected offsets up to date.
+//! - [`runs`] keeps the index files of waiting topics and the key indexes up to date.
 
 mod board;
 mod principal;

@@ -291,8 +291,8 @@ impl<'a> StoredTopic<'a> {
             if let Some(damage) = &restored.damage {
                 tracing::error!(
                     target: LOGGER, %topic, partition, damage,
-                    "The partition serves no clients, because its backup is incomplete; copy the object back into the \
-                     store, or restore what is left with `ottla store restore-topic TOPIC --accept-loss --as NAME`"
+                    "The partition serves no clients, because its backup is incomplete; copy a missing .segment object back \
+                     into the store, or restore what is left with `ottla store restore-topic TOPIC --accept-loss --as NAME`"
                 );
             } else if matches!(found, PartitionBackup::Unused) && !config.remote_storage_enable {
                 tracing::warn!(target: LOGGER, %topic, partition, "The partition was restored empty, because it had no backup yet");

@@ -149,6 +149,7 @@ fn broker_context(
         fetches: FetchComponents {
             sessions: Mutex::new(FetchSessionCache::new(startup.config.fetch.sessions_max)),
             purgatory: Purgatory::default(),
+            lookups: ottla_broker_state::key_lookup::KeyLookups::default(),
         },
         groups: GroupComponents {
             coordinators: coordinators.groups,

@@ -12,6 +12,7 @@ pub(crate) mod dev;
 pub(crate) mod doctor;
 pub(crate) mod dump;
 pub(crate) mod function;
+pub(crate) mod get;
 pub(crate) mod group;
 pub(crate) mod health;
 pub(crate) mod job;

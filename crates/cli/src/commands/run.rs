@@ -60,6 +60,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Store(store) => as_client(store.run()),
         OttlaCommand::Perf(perf) => as_client(perf.run()),
         OttlaCommand::Produce(produce) => as_client(Box::pin(produce.run())),
+        OttlaCommand::Get(get) => as_client(Box::pin(get.run())),
         OttlaCommand::Consume(consume) => as_client(Box::pin(consume.run())),
     }
 }

@@ -9,7 +9,8 @@
 //! - `cursor`: the read position of a partition, and how responses change it. Pure;
 //! - `request`: a Fetch request and its response;
 //! - `fetcher`: the task that fetches ahead;
-//! - `single_fetch`: one fetch, for callers that keep the positions themselves.
+//! - `single_fetch`: one fetch, for callers that keep the positions themselves;
+//! - `lookup`: the records of one key.
 
 pub(crate) mod batch_filter;
 mod config;
@@ -19,6 +20,7 @@ mod fetched;
 mod fetcher;
 mod group;
 mod handle;
+mod lookup;
 mod request;
 mod share;
 mod single_fetch;
@@ -31,5 +33,6 @@ pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
 pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
+pub use lookup::{KeyLookup, KeyPlace, LookupError, LookupPage, Partitioner};
 pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

@@ -50,6 +50,7 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/topics/{topic}/groups", page!(groups::of_topic)),
     (GET, "/ui/topics/{topic}/settings", page!(settings::of_topic)),
     (GET, "/ui/topics/{topic}/messages", page!(messages::page::show)),
+    (GET, "/ui/topics/{topic}/key", page!(messages::find_key::show)),
     (GET, "/ui/topics/{topic}/export", page!(messages::export::download)),
     (GET.or(POST), "/ui/topics/{topic}/produce", page!(messages::produce::serve)),
     (GET, "/ui/topics/{topic}/charts", page!(charts::page::of_topic)),

@@ -6,6 +6,7 @@
 //! - [`topics`]: topics, partitions and brokers;
 //! - [`produce`], with [`envelope`], [`encoder`] and [`append`]: writing records;
 //! - [`records`], with [`page`]: reading a partition; [`consumers`]: reading as a member of a group;
+//! - [`lookup`]: finding the records of a key;
 //! - [`format`](mod@format), [`cloud_events`], [`json_slices`]: the forms of records in HTTP;
 //! - [`v3`]: version 3, which has its own paths and JSON.
 
@@ -19,6 +20,7 @@ mod error;
 mod format;
 mod json_slices;
 mod limits;
+mod lookup;
 mod page;
 mod produce;
 mod records;

@@ -14,7 +14,7 @@ use ottla_metadata::registry::{RegistryError, RegistryErrorCode};
 use super::call::GatewayCall;
 use super::consumers::{paths as consumers, poll};
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
-use super::{produce, records, topics, v3};
+use super::{lookup, produce, records, topics, v3};
 use crate::reply::rejection;
 use crate::routes::Admission;
 
@@ -40,6 +40,7 @@ const PATHS: &[(MethodFilter, &str, &[&str], GatewayHandler)] = &[
     (GET, "/topics", &[], by!(topics::list)),
     (GET, "/topics/{topic}", &[], by!(topics::topic)),
     (POST, "/topics/{topic}", &[], by!(produce::produce)),
+    (GET, "/topics/{topic}/lookup", lookup::PARAMETERS, by!(lookup::look_up)),
     (GET, "/topics/{topic}/partitions", &[], by!(topics::partitions)),
     (GET, "/topics/{topic}/partitions/{partition}", &[], by!(topics::partition)),
     (POST, "/topics/{topic}/partitions/{partition}", &[], by!(produce::produce)),

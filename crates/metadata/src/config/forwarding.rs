@@ -156,10 +156,11 @@ pub fn forwarding_targets(configs: &Configs) -> impl Iterator<Item = &str> {
         .filter(|it| !it.is_empty())
 }
 
-/// Whether a topic with these overrides has a job or expected offsets.
+/// Whether a topic with these overrides has a job, expected offsets or a key index.
 pub(crate) fn needs_jobs_level(configs: &Configs) -> bool {
     forwarding_targets(configs).next().is_some()
         || key_index_config(configs) == Some(EXPECTED_OFFSETS)
+        || super::needs_lookups_level(configs)
 }
 
 pub(crate) fn is_strict(configs: &Configs) -> bool {
@@ -179,9 +180,6 @@ pub(super) fn check_forwarding(
     overrides: &Configs,
 ) -> Result<(), InvalidConfig> {
     let conflict = |text: &str| Err(InvalidConfig::Forwarding(text.to_owned()));
-    if config.expected_offsets && config.remote_storage_enable {
-        return conflict("ottla.expected.offsets cannot be combined with remote.storage.enable");
-    }
     let Some(forwarding) = &config.forwarding else {
         let unused = overrides
             .keys()

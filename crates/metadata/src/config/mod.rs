@@ -15,6 +15,7 @@ mod group_table;
 mod growth;
 mod job_table;
 mod key;
+mod key_index;
 mod mirror;
 mod offset_reset;
 mod resolved;
@@ -44,6 +45,7 @@ pub(crate) use growth::uses_growth;
 pub use job_table::BROKER_JOB_CONFIGS;
 pub(crate) use job_table::is_job_option;
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
+pub(crate) use key_index::needs_lookups_level;
 pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;
 pub use resolved::{

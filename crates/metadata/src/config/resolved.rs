@@ -1,6 +1,7 @@
 //! The effective configuration of a topic: every key resolved to a typed value.
 
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
+use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use ottla_protocol::types::NodeId;
 
 use super::{ConfigValue, Forwarding, SchemaRule, TOPIC_KEYS, TopicConfigKey};
@@ -17,6 +18,8 @@ pub struct TopicConfig {
     pub dead_letter_queue_enabled: bool,
     /// `ottla.expected.offsets`.
     pub expected_offsets: bool,
+    /// `ottla.key.index`, without regard to expected offsets.
+    pub key_index: KeyIndex,
     /// Whether that config is `strict`.
     pub has_strict_conditions: bool,
     /// `ottla.forward.to` and what goes with it.
@@ -172,6 +175,7 @@ impl ConfigValues {
             compression: self.compression(),
             delete_retention_ms: self.long("delete.retention.ms"),
             dead_letter_queue_enabled: self.boolean("errors.deadletterqueue.group.enable"),
+            key_index: KeyIndex::of_config(self.text(KEY_INDEX)),
             expected_offsets: !self.text(EXPECTED_OFFSETS).eq_ignore_ascii_case("false"),
             has_strict_conditions: self
                 .text(EXPECTED_OFFSETS)

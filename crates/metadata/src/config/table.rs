@@ -291,6 +291,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     forwarding::DELAY_MAX,
     forwarding::TO,
     forwarding::PRINCIPAL,
+    super::key_index::INDEX,
     schema_rules::KEY_VALIDATION,
     super::mirror::LINK,
     super::mirror::HISTORY,

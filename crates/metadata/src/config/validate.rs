@@ -65,6 +65,7 @@ impl TopicConfigDefaults {
         }
         check_lags(&config)?;
         check_forwarding(&config, overrides)?;
+        super::key_index::check_key_index(&config, overrides)?;
         Ok(config)
     }
 

@@ -7,13 +7,14 @@ use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 
-use crate::config::{is_job_option, is_strict};
+use crate::config::{is_job_option, is_strict, needs_lookups_level};
 
 impl MetadataImage {
     /// Whether a topic or a job has a config of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL) that an older broker
     /// must not ignore.
     pub(super) fn uses_job_options(&self) -> bool {
-        self.job_topics().any(|it| is_strict(&it.configs))
+        self.job_topics()
+            .any(|it| is_strict(&it.configs) || needs_lookups_level(&it.configs))
             || self.holds_copied_jobs()
             || self
                 .defined_jobs()

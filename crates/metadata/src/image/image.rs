@@ -61,7 +61,7 @@ pub struct MetadataImage {
     /// Partitions whose replicas differ from their target: a reassignment is in progress, or a
     /// replica is being rebuilt.
     pub(super) changing_replicas: OrdSet<(TopicId, i32)>,
-    /// The topics with a job or with expected offsets.
+    /// The topics with a job, expected offsets or a key index.
     pub(super) job_topics: OrdSet<TopicId>,
     /// The topics that are or were mirrors.
     pub(super) linked_topics: OrdSet<TopicId>,
@@ -393,7 +393,7 @@ impl MetadataImage {
         topics.filter_map(|it| Some((it, crate::config::backup_source(&it.configs)?)))
     }
 
-    /// The topics with a job or with expected offsets.
+    /// The topics with a job, expected offsets or a key index.
     pub fn job_topics(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
         self.job_topics.iter().filter_map(|id| self.topics.get(id))
     }

@@ -7,7 +7,9 @@ use ottla_protocol::extensions::job_definition::{job_source, job_targets, redriv
 
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;
-use crate::config::{forwarding_targets, is_strict, key_index_config, needs_jobs_level};
+use crate::config::{
+    forwarding_targets, is_strict, key_index_config, needs_jobs_level, needs_lookups_level,
+};
 use crate::image::{Configs, MetadataImage, TopicImage};
 use crate::record::{JOB_OPTIONS_LEVEL, JOBS_LEVEL};
 use crate::topic_name::is_internal;
@@ -29,6 +31,13 @@ pub fn check_brokers_run_jobs(
 ) -> Result<(), MetadataError> {
     if !needs_jobs_level(configs) {
         return Ok(());
+    }
+    if needs_lookups_level(configs) {
+        return check_brokers_support(
+            image,
+            JOB_OPTIONS_LEVEL,
+            "key indexes, or expected offsets in a tiered topic",
+        );
     }
     if is_strict(configs) {
         return check_brokers_support(image, JOB_OPTIONS_LEVEL, "ottla.expected.offsets=strict");
@@ -80,7 +89,7 @@ impl<'a> ForwardingPlan<'a> {
         let invalid = |text: String| Err(MetadataError::new(ErrorCode::InvalidConfig, text));
         if needs_jobs_level(next) && is_internal(topic) {
             return invalid(
-                "an internal topic cannot forward its records or have expected offsets".to_owned(),
+                "an internal topic cannot forward its records, or have expected offsets or a key index".to_owned(),
             );
         }
         // A target that was deleted does not prevent other changes.

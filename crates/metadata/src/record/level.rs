@@ -24,7 +24,7 @@ pub const RECORD_LEVEL: i16 = SHORTENING_LEVEL;
 /// The level of a metadata log that may begin with a snapshot.
 pub const SHORTENING_LEVEL: i16 = 10;
 
-/// The level of strict expected offsets, of redrive topics, and of the newer options of functions and push subscriptions.
+/// The level of strict expected offsets, of key indexes, of redrive topics, and of the newer options of functions and push subscriptions.
 pub const JOB_OPTIONS_LEVEL: i16 = 10;
 
 /// The level of backups in the object store.

@@ -6,6 +6,7 @@
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
 //!   that they return. `capture_definition` has the part for captures.
+//! - [`lookup`] defines the Fetch request that finds the records of a key.
 //! - [`state`] lists the kinds of state, and which of them backups and links contain.
 
 mod capture_definition;
@@ -17,6 +18,7 @@ pub mod job_definition;
 pub mod job_kind;
 pub mod jobs;
 pub mod links;
+pub mod lookup;
 pub mod memory_report;
 pub mod placement;
 pub mod recovery;

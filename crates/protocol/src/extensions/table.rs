@@ -13,6 +13,7 @@ use super::growth::GROWTH_STATUS;
 use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
 use super::links::{LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX};
+use super::lookup::LOOKUP_TAG;
 use super::memory_report::MEMORY_REPORT_TAG;
 use super::placement::PLACEMENT_TAG;
 use super::recovery::RECOVERY_TAG;
@@ -103,6 +104,13 @@ pub const EXTENSIONS: &[Extension] = &[
         &[ApiKey::ListPartitionReassignments],
         RECOVERY_TAG,
     ),
+    Extension {
+        purpose: "The records of a key, and the status of a key index",
+        apis: &[ApiKey::Fetch],
+        direction: Direction::Response,
+        carrier: Carrier::Tag(LOOKUP_TAG),
+        permission: "READ on the topic",
+    },
     Extension {
         purpose: "The configs of links",
         apis: READS_CONFIGS,

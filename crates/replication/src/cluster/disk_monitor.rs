@@ -267,7 +267,10 @@ impl Cluster {
         match condition {
             None
             | Some(
-                ReplicaCondition::Suspect | ReplicaCondition::Full | ReplicaCondition::Exhausted,
+                ReplicaCondition::Suspect
+                | ReplicaCondition::Full
+                | ReplicaCondition::Exhausted
+                | ReplicaCondition::Indexing,
             ) => false,
             Some(ReplicaCondition::Offline) => true,
             Some(ReplicaCondition::Stalled) => {
@@ -295,22 +298,39 @@ impl Cluster {
             let is_hindered = delays_commits(directory.condition(), &partition.voters())
                 || is_overloaded(directory)
                 || condition.is_some_and(ReplicaCondition::is_full);
-            if !partition.is_leader() || !is_hindered {
-                continue;
-            }
-            let in_sync = self
-                .leader(group)
-                .map_or_else(Arc::default, |it| it.in_sync);
-            let is_better =
-                |it: &NodeId| *it != self.me() && self.replica_condition(*it, group).is_none();
-            if let Some(successor) = in_sync.iter().copied().find(is_better) {
-                tracing::info!(
-                    partition = %partition.log().name(), %successor,
-                    "Transferring leadership, because the slow or full disk delays the partition's writes"
-                );
-                tokio::spawn(async move { partition.transfer_leadership(successor).await });
+            if is_hindered {
+                self.hand_over(group, "the slow or full disk delays the partition's writes");
             }
         }
+    }
+
+    /// Transfers leadership to a replica that is in sync and has no condition, if this broker leads and there is one.
+    fn hand_over(&self, group: u64, reason: &str) {
+        let Some(partition) = self.registry.partition(group).filter(|it| it.is_leader()) else {
+            return;
+        };
+        let in_sync = self
+            .leader(group)
+            .map_or_else(Arc::default, |it| it.in_sync);
+        let is_better =
+            |it: &NodeId| *it != self.me() && self.replica_condition(*it, group).is_none();
+        if let Some(successor) = in_sync.iter().copied().find(is_better) {
+            tracing::info!(partition = %partition.log().name(), %successor, "Transferring leadership, because {reason}");
+            tokio::spawn(async move { partition.transfer_leadership(successor).await });
+        }
+    }
+
+    /// Sets the groups whose replicas on this broker build their key indexes from the object store, and tells the other
+    /// brokers. Such a replica hands over its leadership, unless it has only just begun.
+    pub fn set_indexing_replicas(&self, groups: &BTreeSet<u64>) {
+        let changed = self.conditions.write().set_indexing(groups.clone());
+        for group in groups
+            .iter()
+            .filter(|it| changed.binary_search(it).is_err())
+        {
+            self.hand_over(*group, "this replica's key index is not complete");
+        }
+        self.conditions_changed(changed);
     }
 
     /// Handles a peer's report about its replicas.

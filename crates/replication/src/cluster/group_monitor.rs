@@ -381,6 +381,8 @@ impl Cluster {
                 let mut now_has = replica.partition.follower_next_indexes().into_iter();
                 let now_has = now_has.find_map(|(other, next)| (other == node).then_some(next));
                 self.is_alive(node.host())
+                    && self.replica_condition(node, *group)
+                        != Some(super::replica_conditions::ReplicaCondition::Indexing)
                     && now_has.is_some_and(|next_index| {
                         sync.has_caught_up(
                             *group,

@@ -36,6 +36,8 @@ pub enum ReplicaCondition {
     Full = 4,
     /// It rejects those too.
     Exhausted = 5,
+    /// It builds its key index from the object store, and cannot look up keys until then. Others should lead.
+    Indexing = 6,
 }
 
 impl ReplicaCondition {
@@ -58,7 +60,8 @@ pub(super) struct ReplicaConditions {
     open: Conditions,
     /// This broker's replicas that are not open, but should be.
     offline: BTreeSet<u64>,
-    /// Counts the changes of both.
+    indexing: BTreeSet<u64>,
+    /// Counts the changes of these three.
     version: u64,
     /// The last report of each peer, and the incarnation that sent it.
     peers: BTreeMap<NodeId, (Uuid, Conditions)>,
@@ -78,11 +81,16 @@ impl ReplicaConditions {
         } else if self.offline.contains(&group) {
             Some(ReplicaCondition::Offline)
         } else {
-            self.of_open(group)
+            let indexing = || {
+                self.indexing
+                    .contains(&group)
+                    .then_some(ReplicaCondition::Indexing)
+            };
+            self.of_open(group).or_else(indexing)
         }
     }
 
-    /// This and the next two methods return the groups that are affected.
+    /// This and the next three methods return the groups that are affected.
     pub(super) fn set_open(&mut self, open: Conditions) -> Vec<u64> {
         let changed = differences(&self.open, &open);
         self.open = open;
@@ -93,6 +101,13 @@ impl ReplicaConditions {
     pub(super) fn set_offline(&mut self, offline: BTreeSet<u64>) -> Vec<u64> {
         let changed = Vec::from_iter(&self.offline ^ &offline);
         self.offline = offline;
+        self.version += u64::from(!changed.is_empty());
+        changed
+    }
+
+    pub(super) fn set_indexing(&mut self, indexing: BTreeSet<u64>) -> Vec<u64> {
+        let changed = Vec::from_iter(&self.indexing ^ &indexing);
+        self.indexing = indexing;
         self.version += u64::from(!changed.is_empty());
         changed
     }
@@ -135,7 +150,12 @@ impl ReplicaConditions {
             .offline
             .iter()
             .map(|it| (it, ReplicaCondition::Offline));
-        for (group, condition) in open.chain(offline) {
+        let indexing = self
+            .indexing
+            .iter()
+            .map(|it| (it, ReplicaCondition::Indexing));
+        // A later condition of a group replaces an earlier one.
+        for (group, condition) in indexing.chain(open).chain(offline) {
             to.put_u64(*group);
             to.put_u8(condition as u8);
         }
@@ -145,11 +165,11 @@ impl ReplicaConditions {
 
 /// `None` if it is malformed.
 pub(super) fn decode_report(body: &[u8]) -> Option<Conditions> {
-    use ReplicaCondition::{Exhausted, Full, Offline, Stalled, Suspect};
+    use ReplicaCondition::{Exhausted, Full, Indexing, Offline, Stalled, Suspect};
     let (mut from, mut report) = (body.strip_prefix(&MARK[..])?, Conditions::new());
     while !from.is_empty() {
         let (group, code) = (from.try_get_u64().ok()?, from.try_get_u8().ok()?);
-        let known = [Suspect, Stalled, Offline, Full, Exhausted].into_iter();
+        let known = [Suspect, Stalled, Offline, Full, Exhausted, Indexing].into_iter();
         report.extend(known.filter(|it| *it as u8 == code).map(|it| (group, it)));
     }
     Some(report)

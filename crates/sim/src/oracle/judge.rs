@@ -49,6 +49,7 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
         super::backups::offsets_follow_backups,
     ),
     ("backup_is_restored", super::backups::backup_is_restored),
+    ("lookup_equals_scan", super::lookups::lookup_equals_scan),
     ("stale_copy_never_joins", recovery::stale_copy_never_joins),
     ("committed_kept_or_saved", recovery::committed_kept_or_saved),
     ("one_cluster", recovery::one_cluster),

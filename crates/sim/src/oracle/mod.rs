@@ -14,6 +14,7 @@ mod hw_monotone;
 mod jobs;
 mod judge;
 mod links;
+mod lookups;
 mod newest_stays;
 mod no_aborted_read;
 mod no_duplicate;

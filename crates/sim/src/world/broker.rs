@@ -194,6 +194,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
                 .map(|id| format!("ottla.remote.restore.cluster.id={id}")),
         );
     }
+    if swarm.has_lookups {
+        set.push("log.cleaner.backoff.ms=50".to_owned());
+    }
     if swarm.has_backups {
         set.extend(workload::BACKUP_SETTINGS.map(str::to_owned));
     }

@@ -82,6 +82,8 @@ pub enum RunFocus {
     Tiered,
     /// Topics that are backed up to the object store, in a short run that ends with a restore.
     Backups,
+    /// Lookups of keys in a compacted topic and in a tiered one, in a short run.
+    Lookups,
     /// Copies of brokers, moves, lost majorities and stalled disks, in a short run.
     Recovery,
     /// Power cuts while records are only in write-ahead logs, in a short run.
@@ -111,6 +113,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Groups => RunConfig::with_only_group(seed),
             RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Backups => RunConfig::with_backups(seed),
+            RunFocus::Lookups => RunConfig::with_lookups(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Functions => RunConfig::with_functions(seed),
@@ -181,6 +184,9 @@ impl SimulationRun {
         let shared = RunState::new(&swarm);
         let clients = if swarm.has_everything {
             workload::start_everything(&mut sim, mix(seed ^ 4), &swarm, &shared, store)
+        } else if swarm.has_lookups {
+            sim.client("lookups", workload::run_lookups(shared.clone(), store));
+            vec!["lookups".to_owned()]
         } else if swarm.has_backups {
             sim.client("backups", workload::run_backups(shared.clone(), store));
             vec!["backups".to_owned()]

@@ -109,6 +109,8 @@ pub(super) struct RunConfig {
     pub(super) is_tiered: bool,
     /// Whether their topics are backed up instead.
     pub(super) has_backups: bool,
+    /// Whether they look up keys instead.
+    pub(super) has_lookups: bool,
     /// Whether the only clients use delayed records, retries and expected offsets.
     pub(super) has_jobs: bool,
     pub(super) has_functions: bool,
@@ -191,6 +193,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_backups: false,
+            has_lookups: false,
             has_jobs: false,
             has_functions: false,
             has_captures: false,
@@ -266,6 +269,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_backups: false,
+            has_lookups: false,
             has_jobs: false,
             has_functions: false,
             has_captures: false,
@@ -369,6 +373,15 @@ impl RunConfig {
             pause_ms_max: 4_000,
             loses_a_disk: Random::new(mix(seed ^ 15)).chance(1, 7),
             ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    pub(super) fn with_lookups(seed: u64) -> RunConfig {
+        RunConfig {
+            has_backups: false,
+            has_lookups: true,
+            loses_a_disk: Random::new(mix(seed ^ 15)).chance(1, 3),
+            ..RunConfig::with_backups(seed)
         }
     }
 

@@ -91,6 +91,8 @@ pub(crate) struct DirShared {
     pub(crate) unsynced: Mutex<UnsyncedFiles>,
     pub(crate) counters: LogDirCounters,
     pub(crate) background_pace: Mutex<BackgroundPace>,
+    /// The number of recent keys that the logs keep for lookups.
+    pub(crate) recent_keys: Arc<std::sync::atomic::AtomicUsize>,
     /// As of the last maintenance.
     pub(crate) volume: Mutex<Option<super::VolumeSpace>>,
     /// As of the last check, which follows each allocation.
@@ -148,6 +150,7 @@ impl DirShared {
             unsynced: Mutex::default(),
             counters: LogDirCounters::default(),
             background_pace: Mutex::default(),
+            recent_keys: Arc::default(),
             volume: Mutex::default(),
             free_bytes: AtomicU64::new(0),
             full: AtomicBool::new(false),

@@ -11,7 +11,7 @@ use super::types::ReadError;
 
 const READ_BYTES: usize = 256 << 10;
 /// Of one decompressed record.
-const RECORD_BYTES_MAX: usize = 256 << 20;
+pub(crate) const RECORD_BYTES_MAX: usize = 256 << 20;
 
 impl Log {
     /// Calls `visit` with the records from an offset up to `stable_end`, the last stable offset. It leaves out markers and
@@ -94,7 +94,7 @@ impl Log {
     }
 
     /// The next batches that have not been deleted, and end at or below an offset. Returns `None` if there are none.
-    pub(super) fn read_batches(
+    pub(crate) fn read_batches(
         &self,
         mut from: Offset,
         bytes_max: usize,

@@ -1,21 +1,21 @@
 //! Cuts new runs from the log, and merges small ones so that a log has few.
 
 use std::io;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::lookup::KeyIndex;
 
+use super::draft::{DRAFT_BYTES_MAX, RunDraft};
 use super::file::{Run, RunEntry, RunKind, RunSource};
 use super::reader::MergedRuns;
+use crate::Log;
 use crate::log::LogShared;
-use crate::{KeyHash, Log};
 
-/// A run is cut when the log has grown by this many offsets or bytes. A new leader reads at most that much.
-const CUT_OFFSETS: i64 = if cfg!(ottla_sim) { 16 } else { 4096 };
-const CUT_BYTES: u64 = 64 << 20;
-/// Of a run that is cut. They are sorted in memory.
-const CUT_ENTRIES_MAX: usize = 1 << 18;
+/// A run is cut when the log has grown by this many offsets, or by [`DRAFT_BYTES_MAX`]. A new leader reads at most that much.
+pub(crate) const CUT_OFFSETS: i64 = if cfg!(ottla_sim) { 16 } else { 4096 };
+/// A merge of more entries takes long enough to delay those of other logs.
+const SMALL_MERGE_ENTRIES_MAX: u64 = if cfg!(ottla_sim) { 64 } else { 1 << 20 };
 /// A run is merged with all later ones when they have this many times its entries.
 const MERGE_FACTOR: u64 = 3;
 const RUNS_MAX: usize = 24;
@@ -28,7 +28,7 @@ impl Log {
     /// The disk fails or is full.
     pub fn cut_runs(&self, stable_end: Offset) -> io::Result<bool> {
         let mut has_cut = false;
-        for kind in self.shared.run_kinds() {
+        for kind in [RunKind::Due, RunKind::Keys] {
             has_cut |= self.cut_run(kind, stable_end)?;
         }
         Ok(has_cut)
@@ -45,6 +45,20 @@ impl Log {
         Ok(())
     }
 
+    /// Like [`merge_runs`](Self::merge_runs), but leaves out the merges that take long, and waits for none. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails or is full.
+    pub fn merge_small_runs(&self) -> io::Result<()> {
+        for kind in self.shared.run_kinds() {
+            if !self.shared.run_sets.of(kind).merging.is_locked() {
+                self.shared
+                    .merge_runs(kind, first_of_small_merge, |_| true)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes the runs that the log's config no longer asks for. Blocks.
     ///
     /// # Errors
@@ -57,69 +71,64 @@ impl Log {
             .try_for_each(|it| self.shared.remove_runs(it))
     }
 
+    /// With [`RunKind::Keys`], it cuts the runs of the history too.
     pub(crate) fn cut_run(&self, kind: RunKind, stable_end: Offset) -> io::Result<bool> {
         let log = &*self.shared;
         let mut size_at_cut = log.run_sets.of(kind).cutting.lock();
-        let ((_, from), size) = (log.runs(kind)?, self.size_bytes());
+        let (Some(from), size) = (log.drafted_to(kind)?, self.size_bytes()) else {
+            return Ok(false);
+        };
         *size_at_cut = size.min(*size_at_cut);
-        if stable_end <= from
-            || (stable_end.saturating_sub(from) < CUT_OFFSETS && size - *size_at_cut < CUT_BYTES)
-        {
+        // Records that are in the object store may soon leave the disk.
+        let is_due = stable_end.saturating_sub(from) >= CUT_OFFSETS
+            || size - *size_at_cut >= DRAFT_BYTES_MAX
+            || !self.remote_list().segments_from(from).is_empty();
+        if stable_end <= from || !is_due || from < self.first_local_offset() {
             return Ok(false);
         }
-        let (mut entries, mut last) = (Vec::new(), None);
-        let end = self.visit_committed(from, stable_end, |record| {
-            if entries.len() == CUT_ENTRIES_MAX {
-                return ControlFlow::Break(());
-            }
-            let key = match kind {
-                RunKind::Due => Some([record.timestamp, 0]),
-                RunKind::Keys => record.key.map(|it| KeyHash::of(it).0),
-            };
-            entries.extend(key.map(|key| RunEntry {
-                key,
-                offset: record.offset,
-            }));
-            last = Some(record.offset);
-            ControlFlow::Continue(())
-        })?;
-        if kind == RunKind::Keys {
-            entries.extend(last.map(|offset| RunEntry {
-                key: KeyHash::ANY.0,
-                offset,
-            }));
-        }
-        entries.sort_unstable();
-        let source = RunSource {
-            group_id: log.identity.group_id,
-            offsets: from..end,
-            last_epoch: self.epoch_for_offset(Offset(end.0 - 1)),
-        };
-        log.write_run(kind, source, entries.into_iter().map(Ok))?;
-        *size_at_cut = size;
-        if kind == RunKind::Keys {
-            log.inner
-                .lock()
-                .key_heads
-                .iter_mut()
-                .for_each(|it| it.note_runs_end(end));
+        let mut draft = RunDraft::new(kind, from);
+        draft.next = self.visit_committed(from, stable_end, |record| draft.add(record))?;
+        let is_complete = draft.next >= stable_end;
+        self.write_draft(draft)?;
+        if is_complete {
+            *size_at_cut = size;
         }
         Ok(true)
     }
 }
 
 impl LogShared {
-    fn run_kinds(&self) -> Vec<RunKind> {
+    pub(super) fn run_kinds(&self) -> Vec<RunKind> {
         let config = &self.inner.lock().config;
         let wanted = [
             (RunKind::Due, config.is_waiting),
-            (RunKind::Keys, config.has_key_index),
+            (
+                RunKind::Keys,
+                config.has_key_index || config.key_index == KeyIndex::Latest,
+            ),
+            (RunKind::History, config.key_index == KeyIndex::History),
         ];
         wanted
             .into_iter()
             .filter(|it| it.1)
             .map(|it| it.0)
             .collect()
+    }
+
+    /// The wanted kinds that have the same entries as this one.
+    pub(crate) fn kinds_drafted_with(&self, kind: RunKind) -> Vec<RunKind> {
+        let mut kinds = self.run_kinds();
+        kinds.retain(|it| (*it == RunKind::Due) == (kind == RunKind::Due));
+        kinds
+    }
+
+    /// The lowest end of the runs of those kinds, or `None` if none is wanted.
+    pub(super) fn drafted_to(&self, kind: RunKind) -> io::Result<Option<Offset>> {
+        let ends = self
+            .kinds_drafted_with(kind)
+            .into_iter()
+            .map(|it| Ok(self.runs(it)?.1));
+        Ok(ends.collect::<io::Result<Vec<_>>>()?.into_iter().min())
     }
 
     /// Merges the runs from the one that `choose` returns, given their sizes. It keeps the entries that pass a test.
@@ -153,7 +162,7 @@ impl LogShared {
         )
     }
 
-    fn write_run(
+    pub(super) fn write_run(
         &self,
         kind: RunKind,
         source: RunSource,
@@ -184,9 +193,26 @@ fn first_to_merge(counts: &[u64]) -> Option<usize> {
         .or((counts.len() > RUNS_MAX).then_some(RUNS_MAX / 2))
 }
 
+/// The same among the last runs that are small enough together.
+fn first_of_small_merge(counts: &[u64]) -> Option<usize> {
+    let skipped = (0..counts.len())
+        .find(|at| counts[*at..].iter().sum::<u64>() <= SMALL_MERGE_ENTRIES_MAX)?;
+    Some(skipped + first_to_merge(&counts[skipped..])?)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_small_merge_leaves_the_large_runs_alone() {
+        let counts = [1 << 20, 1 << 21, 1 << 20, 10, 10, 10, 10];
+        assert_eq!(
+            (first_to_merge(&counts), first_of_small_merge(&counts)),
+            (Some(0), Some(3))
+        );
+        assert_eq!(first_of_small_merge(&counts[..4]), None);
+    }
 
     #[test]
     fn a_log_has_few_runs_and_each_entry_is_merged_only_a_few_times() {

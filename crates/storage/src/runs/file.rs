@@ -1,4 +1,4 @@
-//! The file of one run, `FROM-TO.due` or `FROM-TO.keys`. All integers are big-endian.
+//! The file of one run, `FROM-TO.due`, `FROM-TO.keys` or `FROM-TO.history`. All integers are big-endian.
 //!
 //! | part | contents |
 //! |---|---|
@@ -32,6 +32,8 @@ pub(crate) enum RunKind {
     Due,
     /// One entry for the newest record of each key.
     Keys,
+    /// One entry for each record that has a key.
+    History,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -60,12 +62,13 @@ pub(crate) struct Run {
 }
 
 impl RunKind {
-    pub(crate) const ALL: [RunKind; 2] = [RunKind::Due, RunKind::Keys];
+    pub(crate) const ALL: [RunKind; 3] = [RunKind::Due, RunKind::Keys, RunKind::History];
 
     pub(super) fn suffix(self) -> &'static str {
         match self {
             RunKind::Due => ".due",
             RunKind::Keys => ".keys",
+            RunKind::History => ".history",
         }
     }
 }
@@ -92,6 +95,11 @@ impl RunEntry {
 }
 
 impl Run {
+    /// Without the footer.
+    pub(crate) fn size_bytes(&self) -> u64 {
+        self.count * ENTRY_BYTES as u64 + 4 * self.firsts.len() as u64
+    }
+
     /// Writes sorted entries to a new file. It replaces a run with the same offsets.
     pub(super) fn write(
         disk: &dyn Disk,
@@ -222,6 +230,10 @@ impl Run {
                 "{} is corrupt, and will be built again",
                 self.path.display()
             )));
+        }
+        if RunEntry::get(&mut &*entries).ok() != Some(self.firsts[block]) {
+            let text = format!("{} has been replaced by another run", self.path.display());
+            return Err(io::Error::new(io::ErrorKind::NotFound, text));
         }
         Ok((0..count)
             .map(|_| RunEntry::get(&mut entries).expect("the block has this many"))

@@ -84,25 +84,21 @@ impl Iterator for MergedRuns {
 }
 
 impl Run {
-    /// The offset of a key in a run of keys.
-    pub(crate) fn find(
-        self: &Arc<Run>,
-        disk: &dyn Disk,
-        key: [i64; 2],
-    ) -> io::Result<Option<Offset>> {
-        let mut reader = RunReader::open(
-            disk,
-            self,
-            Some(RunEntry {
-                key,
-                offset: Offset::NONE,
-            }),
-        )?;
-        Ok(reader
-            .entries
-            .next()
-            .filter(|it| it.key == key)
-            .map(|it| it.offset))
+    /// The highest offset of a key.
+    pub(crate) fn find(&self, disk: &dyn Disk, key: [i64; 2]) -> io::Result<Option<Offset>> {
+        let Some(block) = self
+            .firsts
+            .partition_point(|it| it.key <= key)
+            .checked_sub(1)
+        else {
+            return Ok(None);
+        };
+        let entries = disk
+            .open(&self.path, OpenMode::Read)
+            .and_then(|file| self.read_block(&file, block));
+        let entries = entries.inspect_err(|it| self.note_error(it))?;
+        let last = entries[..entries.partition_point(|it| it.key <= key)].last();
+        Ok(last.filter(|it| it.key == key).map(|it| it.offset))
     }
 
     pub(crate) fn end(&self) -> Offset {

@@ -2,19 +2,27 @@
 
 use std::cmp::Reverse;
 use std::io;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use ottla_protocol::Offset;
+use ottla_protocol::{LeaderEpoch, Offset};
 use parking_lot::Mutex;
 
 use super::file::{Run, RunKind};
 use crate::log::LogShared;
+use crate::lookup::RecentKeys;
 use crate::write_path::log_closed_error;
 
 /// Most logs have none.
 #[derive(Default)]
-pub(crate) struct RunSets(OnceLock<Box<[RunSet; 2]>>);
+pub(crate) struct RunSets(OnceLock<Box<AllRuns>>);
+
+#[derive(Default)]
+struct AllRuns {
+    by_kind: [RunSet; 3],
+    /// This lock is taken before those of the runs.
+    recent: Mutex<Option<RecentKeys>>,
+}
 
 /// Its locks are taken in the order of the fields, and before the log's.
 #[derive(Default)]
@@ -24,11 +32,16 @@ pub(super) struct RunSet {
     pub(super) merging: Mutex<()>,
     /// Adjacent, and in the order of their offsets; `None` until they are loaded.
     list: Mutex<Option<Vec<Arc<Run>>>>,
+    pub(super) entries_after_purge: AtomicU64,
 }
 
 impl RunSets {
     pub(super) fn of(&self, kind: RunKind) -> &RunSet {
-        &self.0.get_or_init(Box::default)[kind as usize]
+        &self.0.get_or_init(Box::default).by_kind[kind as usize]
+    }
+
+    pub(crate) fn recent(&self) -> &Mutex<Option<RecentKeys>> {
+        &self.0.get_or_init(Box::default).recent
     }
 }
 
@@ -78,8 +91,9 @@ impl LogShared {
             let follows = (start == end || (start < end && kept.is_empty())) && run.end() > end;
             let is_of_log = run.source.group_id == self.identity.group_id
                 && run.end() <= inner.derived.next_offset
-                && inner.derived.epochs.epoch_at(Offset(run.end().0 - 1))
-                    == Some(run.source.last_epoch);
+                // A log that was restored from the object store may lack its old epochs.
+                && inner.derived.epochs.epoch_at(Offset(run.end().0 - 1)).unwrap_or(LeaderEpoch::UNKNOWN)
+                    == run.source.last_epoch;
             if follows && is_of_log && !run.is_damaged.load(Ordering::Relaxed) {
                 end = run.end();
                 kept.push(run);

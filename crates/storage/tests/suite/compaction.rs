@@ -20,6 +20,7 @@ use ottla_storage::{
 use crate::support::*;
 
 mod faults;
+mod lookups;
 
 const HOUR: i64 = 3_600_000;
 const KEYS: u64 = 12;

@@ -9,6 +9,7 @@
 //! - `next_step` decides what a leader uploads, and `writer` uploads it.
 //! - `cleanup` deletes the objects that are no longer needed.
 //! - `restore_plan` checks a backup and prepares its restore, and `loader` appends its records to the new log.
+//! - `salvage` finds the objects of a backup whose manifest is lost.
 
 mod cleanup;
 mod directory;
@@ -16,6 +17,7 @@ mod loader;
 mod manifest;
 mod next_step;
 mod restore_plan;
+mod salvage;
 mod writer;
 
 pub use cleanup::{StoredBackupTopic, list_topics};

@@ -120,14 +120,23 @@ async fn read_partition(
     directory: BackupDirectory,
     selection: BackupSelection,
 ) -> io::Result<PartitionBackup> {
-    let Some(mut manifest) = directory.read_newest(store).await? else {
-        let is_expected = (directory.partition.unsigned_abs() as usize) < selection.expected;
-        let lost = || PartitionBackup::Lost(format!("{} has no manifest", directory.path()));
-        return Ok(if is_expected {
-            lost()
-        } else {
-            PartitionBackup::Unused
-        });
+    let is_expected = (directory.partition.unsigned_abs() as usize) < selection.expected;
+    let mut manifest = match directory.read_newest(store).await {
+        Ok(Some(manifest)) => manifest,
+        Ok(None) if !is_expected => return Ok(PartitionBackup::Unused),
+        Ok(None) => {
+            return without_manifest(
+                store,
+                directory,
+                selection,
+                format!("{} has no manifest", directory.path()),
+            )
+            .await;
+        }
+        Err(error) if error.kind() == ErrorKind::InvalidData => {
+            return without_manifest(store, directory, selection, error.to_string()).await;
+        }
+        Err(error) => return Err(error),
     };
     let (kept, mut furthest) = (manifest.kept.clone(), None::<BackupManifest>);
     for number in kept.iter().filter(|_| selection.uses_kept) {
@@ -152,6 +161,37 @@ async fn read_partition(
         manifest,
         damaged,
         has_kept: !kept.is_empty(),
+    })
+}
+
+async fn without_manifest(
+    store: &Store,
+    directory: BackupDirectory,
+    selection: BackupSelection,
+    reason: String,
+) -> io::Result<PartitionBackup> {
+    let salvaged = if selection.accepts_loss {
+        directory.salvage(store).await?
+    } else {
+        None
+    };
+    let Some(mut manifest) = salvaged else {
+        return Ok(PartitionBackup::Lost(reason));
+    };
+    let mut damaged = manifest
+        .damaged_objects(store, directory.partition, true)
+        .await?;
+    if let Some(first) = damaged.first() {
+        manifest.cut_before(first);
+    }
+    damaged.push(DamagedObject {
+        key: format!("the manifest in {}", directory.path()),
+        base_offset: manifest.end,
+    });
+    Ok(PartitionBackup::Found {
+        manifest,
+        damaged,
+        has_kept: false,
     })
 }
 

@@ -99,12 +99,12 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
 fn restores(survey: &ClusterSurvey) -> Option<CheckFinding> {
     let partitions = || survey.stores.values().flat_map(|report| &report.restores);
     let names = partitions().map(|(name, progress)| format!("{name} ({}%)", progress.percent));
-    let finding = match partitions().find_map(|(_, progress)| progress.error.as_ref()) {
-        Some(error) => Critical.finding(
+    let finding = match partitions().find_map(|(name, progress)| Some((name, progress.error.as_ref()?))) {
+        Some((name, error)) => Critical.finding(
             "store-restoring",
-            format!("these partitions serve no clients, and their restore from the object store fails ({error})"),
-            "check the object store, or copy the object back into it; if the object is lost, restore what is left with \
-             `ottla store restore-topic TOPIC --accept-loss --as NAME`",
+            format!("these partitions serve no clients, and the restore of {name} from the object store fails ({error})"),
+            "check the object store, or copy a missing .segment object back into it; if that is lost, or if the manifest \
+             was missing, restore what is left with `ottla store restore-topic TOPIC --accept-loss --as NAME`",
         ),
         None => Warning.finding(
             "store-restoring",

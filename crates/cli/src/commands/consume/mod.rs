@@ -11,7 +11,7 @@ mod end_offsets;
 mod format;
 mod groups;
 mod last;
-mod printer;
+pub(super) mod printer;
 mod ranges;
 mod run;
 pub(super) mod start;

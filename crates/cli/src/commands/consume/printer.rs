@@ -28,7 +28,7 @@ const PATH_CHECK_RECORDS: u64 = 1000;
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Output", group = ArgGroup::new("output"))]
-pub(super) struct PrintArgs {
+pub(in crate::commands) struct PrintArgs {
     /// The output template for each record; see the format tokens below [default: %s\n]
     #[arg(long, value_name = "TEMPLATE", value_parser = parse_template, group = "output")]
     format: Option<RecordFormat>,
@@ -88,7 +88,7 @@ pub(super) struct FilterArgs {
     header: Vec<String>,
 }
 
-pub(super) struct RecordPrinter {
+pub(in crate::commands) struct RecordPrinter {
     pub(super) output: Output,
     format: RecordFormat,
     style: PartStyle,
@@ -105,6 +105,18 @@ pub(super) struct RecordPrinter {
     /// A record that the filter leaves out is not read again.
     pub(super) commits: bool,
     has_hinted: bool,
+}
+
+impl PrintArgs {
+    pub(in crate::commands) fn key_format(&self) -> Option<DataFormat> {
+        self.key_format
+    }
+
+    /// Without decoding, the format of keys has no effect on the output.
+    pub(in crate::commands) fn set_decoding(&mut self, decodes: bool) {
+        self.decode = decodes;
+        self.key_format.take_if(|_| !decodes);
+    }
 }
 
 impl FilterArgs {
@@ -125,7 +137,7 @@ impl FilterArgs {
 }
 
 impl RecordPrinter {
-    pub(super) fn start(
+    pub(in crate::commands) fn start(
         args: &PrintArgs,
         filter: RecordFilter,
         schemas: SchemaCache,
@@ -176,7 +188,7 @@ impl RecordPrinter {
     }
 
     /// Returns whether the record passes the filter.
-    pub(super) async fn print(
+    pub(in crate::commands) async fn print(
         &mut self,
         partition: &TopicPartition,
         record: &Record,
@@ -239,7 +251,7 @@ impl RecordPrinter {
         is_selected.then_some(&self.line)
     }
 
-    pub(super) fn finish(mut self) -> Result<(), CommandError> {
+    pub(in crate::commands) fn finish(mut self) -> Result<(), CommandError> {
         self.output.flush()?;
         self.progress.finish();
         if self.undecoded > REPORTED_PROBLEMS_MAX {

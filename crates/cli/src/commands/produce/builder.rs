@@ -46,6 +46,49 @@ pub(super) struct EncodingArgs {
     value_message: Option<String>,
 }
 
+/// The options for a key that has a schema, in a command that takes only a key.
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Encoding")]
+pub(in crate::commands) struct KeyEncodingArgs {
+    /// Encode the key, which is JSON, with the latest schema of the subject TOPIC-key
+    #[arg(short, long, conflicts_with = "key_format")]
+    encode: bool,
+
+    /// Encode the key with this schema: an ID, SUBJECT or SUBJECT:VERSION
+    #[arg(long, value_name = "SCHEMA", conflicts_with = "key_format")]
+    key_schema: Option<String>,
+
+    /// The Protobuf message type of the key [default: the first in the schema]
+    #[arg(long, value_name = "NAME")]
+    key_message: Option<String>,
+}
+
+impl KeyEncodingArgs {
+    /// Returns the bytes that `ottla produce` would send.
+    pub(in crate::commands) async fn encode(
+        &self,
+        topic: &str,
+        key: &str,
+        format: Option<DataFormat>,
+        schemas: &mut SchemaCache,
+    ) -> Result<Vec<u8>, CommandError> {
+        let args = EncodingArgs {
+            key_format: format.or(self.encode.then_some(DataFormat::Schema)),
+            key_schema: self.key_schema.clone(),
+            key_message: self.key_message.clone(),
+            ..EncodingArgs::default()
+        };
+        let encoder = args
+            .encoder(topic, RecordPart::Key, schemas)
+            .await?
+            .unwrap_or(PartEncoder::Format(DataFormat::Text));
+        let encoded = encoder.encode(key.as_bytes());
+        encoded
+            .map(Vec::from)
+            .map_err(|why| CommandError::Failed(failure(RecordPart::Key, &why)))
+    }
+}
+
 /// A record whose key and value are encoded.
 #[derive(Default)]
 pub(super) struct BuiltRecord<'a> {

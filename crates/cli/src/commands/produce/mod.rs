@@ -10,7 +10,7 @@
 //! - [`hints`]: what looks like a mistake in the input;
 //! - [`deliveries`]: the results of the records.
 
-mod builder;
+pub(super) mod builder;
 mod csv_rows;
 mod deliveries;
 mod encoding;

@@ -191,7 +191,8 @@ fn backup_lines(plan: &RestoredTopic) -> Vec<String> {
     if plan.partitions.iter().any(|it| it.damage.is_some()) {
         lines.push(
             "With --accept-loss, such a partition ends before the damage. It is empty if the damage is in the full copy of \
-             a compacted log, because the rest would have outdated values."
+             a compacted log, because the rest would have outdated values. If the manifest is lost, the \
+             objects are searched, which can bring back trimmed records, or only a part of the keys."
                 .to_owned(),
         );
     }

@@ -8,6 +8,8 @@ use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource};
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::extensions::growth::GrowthStatus;
+use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
+use ottla_protocol::extensions::lookup::{IndexStatus, KEY_INDEX};
 use ottla_protocol::{NodeId, Offset};
 use serde_json::{Value, json};
 
@@ -54,6 +56,8 @@ struct TopicDetails {
     topic: Arc<TopicMetadata>,
     configs: Vec<ConfigEntry>,
     growth: Option<GrowthStatus>,
+    /// The sum over the leaders, if the topic has an index and all of them have answered.
+    key_index: Option<IndexStatus>,
     partitions: Vec<DescribedPartition>,
 }
 
@@ -149,12 +153,38 @@ async fn describe(client: &Client, topic: Arc<TopicMetadata>) -> Result<TopicDet
             details: None,
         }
     });
+    let (partitions, configs) = (
+        partitions.collect(),
+        Vec::from_iter(configs?.into_iter().filter(differs_from_default)),
+    );
+    let may_have_index = configs
+        .iter()
+        .any(|it| [KEY_INDEX, EXPECTED_OFFSETS].contains(&&*it.name));
     Ok(TopicDetails {
-        partitions: partitions.collect(),
-        configs: configs?.into_iter().filter(differs_from_default).collect(),
+        partitions,
+        key_index: if may_have_index {
+            key_index(client, &topic).await
+        } else {
+            None
+        },
+        configs,
         growth: growth?,
         topic,
     })
+}
+
+async fn key_index(client: &Client, topic: &TopicMetadata) -> Option<IndexStatus> {
+    let mut all = IndexStatus::default();
+    for number in (0..).take(topic.partitions.len()) {
+        let one = client
+            .key_index_status(&TopicPartition::new(topic.name.clone(), number))
+            .await
+            .ok()?;
+        all.size_bytes += one.size_bytes;
+        all.offsets += one.offsets;
+        all.pending_offsets += one.pending_offsets;
+    }
+    Some(all)
 }
 
 async fn add_details(client: &Client, topics: Vec<&mut TopicDetails>) {
@@ -231,6 +261,10 @@ impl TopicDetails {
         if let Some(growth) = &self.growth {
             object["growth"] = json!(growth);
         }
+        if let Some(index) = &self.key_index {
+            object["key_index"] =
+                json!({"size_bytes": index.size_bytes, "percent": index.percent()});
+        }
         object
     }
 
@@ -251,6 +285,13 @@ impl TopicDetails {
             ));
         }
         lines.extend(self.growth.iter().map(|it| format!("  growth: {it}")));
+        lines.extend(self.key_index.map(|it| {
+            format!(
+                "  key index: {} on the leaders, {}% built",
+                format_bytes(it.size_bytes as f64),
+                it.percent()
+            )
+        }));
         let mut heads = vec![
             ">PARTITION",
             ">LEADER",
@@ -351,6 +392,7 @@ mod tests {
                 .collect(),
             configs: vec![config],
             growth: None,
+            key_index: None,
             topic: Arc::new(topic),
         }
     }

@@ -61,6 +61,7 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
         follow: is_at_end.then(|| visit.link_with(&[(AFTER, "-")])),
     };
     let body = html! {
+        (super::find_key::form(visit, topic))
         (form(visit))
         @if let SearchStart::Time(_) = query.start { (understood_time(visit, visit.query.get("at"))) }
     };
@@ -132,7 +133,7 @@ fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) 
     }
 }
 
-fn headings(columns: &RecordColumns) -> Markup {
+pub(super) fn headings(columns: &RecordColumns) -> Markup {
     html! {
         .headings aria-hidden="true" {
             @for label in ["Time", "Partition:offset", "Key"] { span { (label) } }

@@ -8,10 +8,10 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::schemas::subject_of;
 use ottla_client::text::quantities::format_bytes;
 use ottla_client::{Producer, ProducerConfig, ProducerRecord};
-use ottla_record_formats::encode::PartEncoder;
-use ottla_record_formats::{DataFormat, RecordPart, SchemaName, SchemaSource};
+use ottla_record_formats::{DataFormat, RecordPart, SchemaName};
 
 use super::query::format_in;
+use super::record::rights_of;
 use crate::console::actions::steps::{
     area_field, at_this_broker, choice_field, done, form_page, line_field, named, sign_in_needed,
 };
@@ -21,6 +21,7 @@ use crate::console::pages::topic::visible_topic;
 use crate::console::shell_command::ShellCommand;
 use crate::console::visit::PageRequest;
 use crate::console::{paths, widgets};
+use crate::record_schemas::encode_text;
 
 /// What the form says.
 struct NewRecord<'a> {
@@ -213,22 +214,7 @@ impl<'a> NewRecord<'a> {
             return Ok(None);
         };
         let (admission, topic) = (visit.admission.clone(), Arc::clone(self.topic));
-        let latest = latest_schema(visit, &topic, part);
-        let encode = move || {
-            let encoder = if format == DataFormat::Schema {
-                let name = latest
-                    .ok_or_else(|| format!("the subject {topic}-{} has no schema", part.name()))?;
-                PartEncoder::Schema(
-                    admission
-                        .find(&topic, part, name)
-                        .map_err(|it| it.to_string())?,
-                    None,
-                )
-            } else {
-                PartEncoder::Format(format)
-            };
-            encoder.encode(text.as_bytes()).map(Vec::from)
-        };
+        let encode = move || encode_text(rights_of(&admission), (&topic, part), format, &text);
         let encoded = visit.broker().schemas.run(encode).await;
         let encoded = encoded.ok_or_else(|| {
             PageError::new(StatusCode::SERVICE_UNAVAILABLE, "The broker is stopping.")

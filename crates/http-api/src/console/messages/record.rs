@@ -43,7 +43,7 @@ impl SchemaSource for Admission {
     }
 }
 
-fn rights_of(admission: &Admission) -> SubjectRights<'_> {
+pub(super) fn rights_of(admission: &Admission) -> SubjectRights<'_> {
     SubjectRights {
         broker: &admission.services.broker,
         peer: &admission.caller.peer,

@@ -67,6 +67,12 @@ pub(super) const JOBS: &[MetricDefinition] = &[
         "ottla_key_index_keys",
         "Keys that leaders keep in memory until they are in an index file (limit 1,048,576 for each partition).",
     ),
+    gauge(
+        "ottla_key_lookup_recent_keys",
+        "Keys that lookups keep in memory until they are in an index file (limit 1,048,576 for each log directory).",
+    ),
+    counter("ottla_key_lookups_total", "Lookups of a key in one partition, by whether they were answered or have failed.").by(&["outcome"]),
+    gauge("ottla_key_lookup_threads", "Lookups of keys that are reading the disk (limit 8). Further ones wait."),
     counter("ottla_unexpected_offsets_total", "Batches rejected because an expected offset was outdated."),
     counter(
         "ottla_unchecked_conflicts_total",

@@ -30,10 +30,10 @@ use crate::world::backup_watch::surplus;
 use crate::world::shared::{RunPhase, RunState};
 use crate::world::store::SharedStore;
 
-const TABLE: &str = "table";
-const JOURNAL: &str = "journal";
+pub(super) const TABLE: &str = "table";
+pub(super) const JOURNAL: &str = "journal";
 const GROUP: &str = "app";
-const TABLE_CONFIGS: &str = "cleanup.policy=compact internal.segment.bytes=1000 min.cleanable.dirty.ratio=0 delete.retention.ms=0 file.delete.delay.ms=0";
+pub(super) const TABLE_CONFIGS: &str = "cleanup.policy=compact internal.segment.bytes=1000 min.cleanable.dirty.ratio=0 delete.retention.ms=0 file.delete.delay.ms=0";
 
 /// The transfers are slow, so that compaction, rounds and faults meet a copy or a restore in its middle.
 pub(in crate::world) const BACKUP_SETTINGS: [&str; 5] = [
@@ -44,10 +44,10 @@ pub(in crate::world) const BACKUP_SETTINGS: [&str; 5] = [
     "log.cleaner.backoff.ms=100",
 ];
 
-struct BackupRun {
-    shared: RunState,
-    client: Client,
-    store: SharedStore,
+pub(super) struct BackupRun {
+    pub(super) shared: RunState,
+    pub(super) client: Client,
+    pub(super) store: SharedStore,
 }
 
 pub(in crate::world) async fn run_backups(shared: RunState, store: SharedStore) -> turmoil::Result {
@@ -65,7 +65,7 @@ pub(in crate::world) async fn run_backups(shared: RunState, store: SharedStore) 
     run.store.lock().fault_rarity = Some(pick(&[20, 60, 300]));
     run.shared.enter(RunPhase::Faulty);
     tokio::join!(
-        Box::pin(run.write_table()),
+        Box::pin(run.write_table(pick(&[10, 40, 80]))),
         Box::pin(run.commit_progress()),
         Box::pin(run.write_journal()),
         Box::pin(run.trim_journal())
@@ -86,16 +86,20 @@ async fn retry<T>(attempt: impl AsyncFn() -> Option<T>) -> T {
 }
 
 impl BackupRun {
-    fn is_healed(&self) -> bool {
+    pub(super) fn is_healed(&self) -> bool {
         self.shared.phase() == RunPhase::Healed
     }
 
-    async fn insist<T>(&self, what: &str, attempt: impl AsyncFn() -> Option<T>) -> Option<T> {
+    pub(super) async fn insist<T>(
+        &self,
+        what: &str,
+        attempt: impl AsyncFn() -> Option<T>,
+    ) -> Option<T> {
         must_succeed_after_heal(&self.shared, what, Box::pin(retry(attempt))).await
     }
 
     /// Returns the topic's ID.
-    async fn create(&self, name: &str, configs: &str) -> uuid::Uuid {
+    pub(super) async fn create(&self, name: &str, configs: &str) -> uuid::Uuid {
         let configs = configs.split(' ').filter_map(|it| it.split_once('='));
         let topics = [NewTopic {
             name: name.to_owned(),
@@ -122,13 +126,13 @@ impl BackupRun {
         .await
     }
 
-    async fn write_table(&self) {
+    pub(super) async fn write_table(&self, keys: u64) {
         let config = ProducerConfig {
             create_topics: false,
             clock: Arc::new(SimClock::default()),
             ..ProducerConfig::default()
         };
-        let (producer, keys) = (Producer::new(&self.client, config), pick(&[10, 40, 80]));
+        let producer = Producer::new(&self.client, config);
         for number in (1..).take_while(|_| !self.is_healed()) {
             let (key, value): (_, Option<RecordValue>) = (
                 format!("k{}", random_below(keys)),
@@ -182,7 +186,7 @@ impl BackupRun {
     }
 
     /// Leaves no transaction open.
-    async fn write_journal(&self) {
+    pub(super) async fn write_journal(&self) {
         let mut numbers = 1..;
         loop {
             let Some(mut producer) =
@@ -195,6 +199,7 @@ impl BackupRun {
                 if self.is_healed() {
                     return;
                 }
+                producer.key = Some(format!("k{}", number % 3));
                 let is_written = producer
                     .write(JOURNAL, 0, &format!("{number}:"))
                     .await
@@ -244,7 +249,7 @@ impl BackupRun {
         Some(found.into_values().next()?.ok()?.offset.0)
     }
 
-    async fn read(&self, topic: &str) -> Option<Vec<Record>> {
+    pub(super) async fn read(&self, topic: &str) -> Option<Vec<Record>> {
         let config = ConsumerConfig {
             isolation: IsolationLevel::ReadCommitted,
             max_wait: Duration::from_millis(50),
@@ -341,7 +346,12 @@ impl BackupRun {
         })
         .await?;
         let before = self.read_all().await?;
-        self.back_up().await?;
+        // A round has older offsets if their coordinator could not save them in time.
+        self.insist("a round with the last offset", async || {
+            self.back_up().await?;
+            (self.store.lock().backups.rounds.last().map(|it| it.0) == before.2).then_some(())
+        })
+        .await?;
         // The nemesis takes all disks when it sees this.
         self.store.lock().lost_cluster = self.client.view().cluster_id.clone();
         self.client.close();

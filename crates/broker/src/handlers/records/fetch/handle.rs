@@ -10,6 +10,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::fetch_session::{FetchContext, StartedFetch};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::lookup::LOOKUP_TAG;
 use ottla_protocol::fetch::FetchResponse;
 use ottla_protocol::messages::FetchRequest;
 use ottla_replication::PartitionWaiter;
@@ -17,9 +18,12 @@ use tokio::time::Instant;
 
 use super::read::{self, PendingFetch, ReadPass};
 use super::replica_selection::RackAwareSelection;
-use super::{request, response};
+use super::{lookup, request, response};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
+    if let Some(field) = request.unknown_tagged_fields.get(&LOOKUP_TAG) {
+        return lookup::handle(call, &request, field.clone());
+    }
     let image = call.metadata_image();
     let limits = match read::FetchRequestLimits::of(call, &request) {
         Ok(limits) => limits,

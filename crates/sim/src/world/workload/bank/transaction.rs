@@ -58,6 +58,8 @@ pub(in crate::world) enum EndOutcome {
 pub(in crate::world) struct RequestFailed;
 
 pub(in crate::world) struct SimTransactionalProducer {
+    /// The key of the next records.
+    pub(in crate::world) key: Option<String>,
     client: Client,
     transactional_id: String,
     level: TransactionVersion,
@@ -78,6 +80,7 @@ impl SimTransactionalProducer {
         level: TransactionVersion,
     ) -> Option<SimTransactionalProducer> {
         let mut producer = SimTransactionalProducer {
+            key: None,
             client: client.clone(),
             transactional_id: transactional_id.to_owned(),
             level,
@@ -203,7 +206,12 @@ impl SimTransactionalProducer {
             base_sequence: sequence,
             transactional: true,
         });
-        builder.push(now_ms(), None, Some(value.as_bytes()), &[]);
+        builder.push(
+            now_ms(),
+            self.key.as_deref().map(str::as_bytes),
+            Some(value.as_bytes()),
+            &[],
+        );
         let batch = builder.build().expect("nothing is compressed");
         let partition = PartitionProduceData::default()
             .with_index(partition)
@@ -423,6 +431,7 @@ impl SimTransactionalProducer {
     pub(in crate::world) async fn delayed_end(&mut self, commits: bool) -> Option<DelayedEndTxn> {
         let new_client = self.client.with_own_connections();
         let old_producer = SimTransactionalProducer {
+            key: None,
             client: std::mem::replace(&mut self.client, new_client),
             transactional_id: self.transactional_id.clone(),
             level: self.level,

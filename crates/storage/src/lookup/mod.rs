@@ -1,0 +1,12 @@
+//! Finds the records of a key, as a consumer with `read_committed` would find them by reading the whole log.
+//!
+//! - [`search`] finds their offsets in the [runs](crate::runs), and in the [`recent`] keys after the last run.
+//! - [`page`] reads the records, compares their keys, and decides whether the answer is certain.
+
+mod page;
+mod recent;
+mod search;
+
+pub use page::{KeyAnswer, KeyPage};
+pub(crate) use recent::RecentKeys;
+pub use search::{KeyQuery, KeySearchError};

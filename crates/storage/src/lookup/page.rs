@@ -1,0 +1,153 @@
+//! Reads the records at the offsets that a search has found.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::ControlFlow;
+
+use ottla_platform::planted::PlantedBug;
+use ottla_protocol::Offset;
+use ottla_protocol::records::{Batch, BatchBuilder, Compression, RecordView};
+
+use super::KeyQuery;
+use crate::Log;
+use crate::log::RECORD_BYTES_MAX;
+
+/// A page ends with the record that reaches one of these sizes.
+const RESULT_BYTES_MAX: usize = 1 << 20;
+const READ_BYTES_MAX: usize = 32 << 20;
+
+pub struct KeyPage {
+    query: KeyQuery,
+    /// The offsets whose records have not been read yet, ascending.
+    unread: VecDeque<Offset>,
+    /// The last stable offset of the search.
+    stable_end: Offset,
+    /// The offset of the key's next record, if the page has no room for it.
+    beyond: Option<Offset>,
+    found: Vec<Batch>,
+    found_bytes: usize,
+    read_bytes: usize,
+}
+
+#[derive(Debug)]
+pub struct KeyAnswer {
+    /// Each record is in a batch of its own.
+    pub records: Vec<Batch>,
+    /// The answer is complete up to and including this offset.
+    pub read_through: Offset,
+    pub more: bool,
+    /// The size of the batches that were read, after decompression.
+    pub read_bytes: usize,
+}
+
+impl KeyPage {
+    pub(super) fn new(query: KeyQuery, mut offsets: Vec<Offset>, stable_end: Offset) -> KeyPage {
+        let beyond = offsets.get(query.records_max).copied();
+        offsets.truncate(query.records_max);
+        KeyPage {
+            query,
+            unread: offsets.into(),
+            stable_end,
+            beyond,
+            found: Vec::new(),
+            found_bytes: 0,
+            read_bytes: 0,
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        let is_large = self.found_bytes >= RESULT_BYTES_MAX || self.read_bytes >= READ_BYTES_MAX;
+        is_large && !self.found.is_empty()
+    }
+
+    /// Reads until the page is complete, or returns the offset of a record that is only in the object store. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails, or the log is corrupt.
+    pub fn read_local(&mut self, log: &Log) -> io::Result<Option<Offset>> {
+        while let Some(offset) = self.unread.front().copied().filter(|_| !self.is_full()) {
+            if (log.state().log_start_offset..log.first_local_offset()).contains(&offset) {
+                return Ok(Some(offset));
+            }
+            self.add(
+                log.read_batches(offset, 1, self.stable_end)?
+                    .as_deref()
+                    .and_then(<[Batch]>::first),
+            )?;
+        }
+        Ok(None)
+    }
+
+    /// Takes the batch at the next unread offset. If the record has been deleted, that is a later batch or none. Blocks.
+    ///
+    /// # Errors
+    /// The batch is corrupt.
+    pub fn add(&mut self, batch: Option<&Batch>) -> io::Result<()> {
+        let (Some(batch), Some(first)) = (batch, self.unread.front().copied()) else {
+            self.unread.pop_front();
+            return Ok(());
+        };
+        let (end, read_before) = (
+            batch.header.next_offset().max(first.saturating_add(1)),
+            self.read_bytes,
+        );
+        let flow = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
+            self.read_bytes += record.size_bytes();
+            while let Some(offset) = self.unread.pop_front_if(|it| *it <= record.offset) {
+                if offset == record.offset && record.key == Some(&self.query.key) {
+                    self.keep(record);
+                    if self.is_full() {
+                        return ControlFlow::Break(true);
+                    }
+                }
+            }
+            match self.unread.front() {
+                Some(next) if *next < end => ControlFlow::Continue(()),
+                _ => ControlFlow::Break(false),
+            }
+        });
+        self.read_bytes = self.read_bytes.max(read_before + batch.size_bytes());
+        if flow.map_err(io::Error::other)? != ControlFlow::Break(true) {
+            while self.unread.pop_front_if(|it| *it < end).is_some() {}
+        }
+        Ok(())
+    }
+
+    fn keep(&mut self, record: RecordView<'_>) {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.push_with(
+            record.timestamp,
+            record.key,
+            record.value,
+            &Vec::from_iter(record.headers()),
+        );
+        let mut batch = builder.build().expect("nothing is compressed");
+        batch.header.base_offset = record.offset;
+        self.found_bytes += batch.size_bytes();
+        self.found.push(batch);
+    }
+
+    /// Returns `None` if the search must be repeated. `stable_end` is the last stable offset after the records were read.
+    ///
+    /// Compaction may have replaced the key's record with one that the search could not see yet. It uses only stable
+    /// records in closed segments, so "not found" is certain only if none of those lies beyond the search.
+    pub fn finish(mut self, log: &Log, stable_end: Offset) -> Option<KeyAnswer> {
+        let (log_start, closed_end) = {
+            let inner = &mut *log.shared.inner.lock();
+            (inner.log_start_offset, inner.active().header.base_offset)
+        };
+        self.found.retain(|it| it.header.base_offset >= log_start);
+        let may_be_replaced =
+            stable_end.min(closed_end) > self.stable_end && !PlantedBug::NoSecondSearch.is_active();
+        if self.found.is_empty() && may_be_replaced {
+            return None;
+        }
+        let next = self.unread.front().copied().or(self.beyond);
+        Some(KeyAnswer {
+            records: self.found,
+            read_through: Offset(next.unwrap_or(self.stable_end).0 - 1),
+            more: next.is_some(),
+            read_bytes: self.read_bytes,
+        })
+    }
+}
