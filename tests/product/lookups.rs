@@ -180,7 +180,7 @@ fn history() {
         output(&at, &format!("get t k1 --history --after {after}")),
         "last\n"
     );
-    output(&at, &format!("topic trim t --before {after} --yes"));
+    output(&at, "topic trim t --before 100 --yes");
     ottla_at(&at, "get t k1 --history")
         .succeed()
         .expect_error_text("may lack its beginning");

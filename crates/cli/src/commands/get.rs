@@ -42,6 +42,7 @@ Examples:
   ottla get accounts ann --history --json
   ottla get accounts ann --history --after 4200           the events since a snapshot")]
 pub(crate) struct GetArgs {
+    /// The topic to search
     topic: String,
 
     /// The key, as text unless --key-format or a schema is given
