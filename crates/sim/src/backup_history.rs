@@ -8,6 +8,9 @@ use crate::history::RecordValue;
 /// The newest value of each key that is not deleted.
 pub type Table = BTreeMap<String, RecordValue>;
 
+/// The table, the values of the journal by offset, and the group's offset.
+pub type ApplicationState = (Table, BTreeMap<i64, RecordValue>, Option<i64>);
+
 /// A manifest, at the moment when it became the newest of its partition.
 #[derive(Debug, Clone, Default)]
 pub struct SeenBackup {
@@ -31,8 +34,8 @@ pub struct BackupHistory {
     /// The objects that the newest manifest has listed although they were missing or damaged.
     pub lost_objects: Vec<String>,
     pub aborted: BTreeSet<RecordValue>,
-    /// The table, the values of the journal by offset, and the group's offset: before all disks were lost, and afterwards.
-    pub restored: Option<[(Table, BTreeMap<i64, RecordValue>, Option<i64>); 2]>,
+    /// The state before all disks were lost, and afterwards.
+    pub restored: Option<[ApplicationState; 2]>,
 }
 
 impl BackupHistory {

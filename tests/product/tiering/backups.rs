@@ -306,9 +306,7 @@ fn half_restored() {
     );
     ottla_line(
         &broker,
-        &format!(
-            "topic clone t c --offset 10 -X request.timeout.ms=500 -X default.api.timeout.ms=1000"
-        ),
+        "topic clone t c --offset 10 -X request.timeout.ms=500 -X default.api.timeout.ms=1000",
     )
     .fail();
     // The partition neither delays a round nor replaces its backup.

@@ -122,17 +122,7 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
         ));
     }
     if owner_id != ours {
-        let left_ms = owner::read_alive(store)
-            .await?
-            .until_ms
-            .saturating_sub(broker.clock.now_ms());
-        if left_ms > 0 {
-            return Err(io::Error::other(format!(
-                "cluster {lost} may still be running: the restore starts if that cluster stays inactive for \
-                 another {} s",
-                left_ms / 1000 + 1
-            )));
-        }
+        check_inactive(broker, store, lost).await?;
     }
     let old = read_metadata(store).await?;
     let defaults = RestoreDefaults::new(&old, &broker.dynamic_config.topic_defaults().configs);
@@ -184,6 +174,26 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     }
     restore.log_empty_topics(&empty).await?;
     alter(broker, AlterStore::SetState(StoreState::Claimed)).await?;
+    log_advice(has_backups);
+    Ok(())
+}
+
+async fn check_inactive(broker: &BrokerContext, store: &Store, lost: &str) -> io::Result<()> {
+    let left_ms = owner::read_alive(store)
+        .await?
+        .until_ms
+        .saturating_sub(broker.clock.now_ms());
+    if left_ms > 0 {
+        return Err(io::Error::other(format!(
+            "cluster {lost} may still be running: the restore starts if that cluster stays inactive for \
+                 another {} s",
+            left_ms / 1000 + 1
+        )));
+    }
+    Ok(())
+}
+
+fn log_advice(has_backups: bool) {
     let advice = if has_backups {
         "The cluster is restored, and the leaders now load the topics that have backups; `ottla cluster health` shows \
          their progress. Before you start applications, delete the local state of Kafka Streams and rewind the source \
@@ -195,7 +205,6 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
          consumer group with `ottla group reset-offsets` before you start the application"
     };
     tracing::warn!(target: LOGGER, "{advice}");
-    Ok(())
 }
 
 async fn read_backups(store: &Store, old: &MetadataImage) -> io::Result<StoredBackups> {

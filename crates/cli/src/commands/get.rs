@@ -162,7 +162,9 @@ impl GetArgs {
             deleted_at: None,
             scan: None,
         };
-        reader.print_all(partitions).await?;
+        if self.scan || !reader.print_from_index().await? {
+            reader.print_from_scan(partitions).await?;
+        }
         reader.finish()
     }
 
@@ -185,9 +187,10 @@ fn failure(error: LookupError) -> CommandError {
 }
 
 impl KeyReader<'_> {
-    async fn print_all(&mut self, partitions: usize) -> Result<(), CommandError> {
+    /// Returns false if the topic has no index for the lookup.
+    async fn print_from_index(&mut self) -> Result<bool, CommandError> {
         let (args, begun) = (self.args, Instant::now());
-        while !args.scan {
+        loop {
             let left = args.timeout.saturating_sub(begun.elapsed());
             let waits_for_offset = args.after.or(args.min_offset).is_some();
             let lookup = KeyLookup {
@@ -203,7 +206,7 @@ impl KeyReader<'_> {
                     for (partition, page) in found {
                         self.print_partition(&partition, page).await?;
                     }
-                    return Ok(());
+                    return Ok(true);
                 }
                 Err(
                     error @ (LookupError::Unsupported
@@ -231,8 +234,12 @@ impl KeyReader<'_> {
                     escaped(&args.topic)
                 ),
             }
-            break;
+            return Ok(false);
         }
+    }
+
+    async fn print_from_scan(&mut self, partitions: usize) -> Result<(), CommandError> {
+        let args = self.args;
         self.scan = Some(TransferProgress::start(false));
         let numbers = match args.place() {
             KeyPlace::Anywhere if partitions > 1 && args.after.or(args.min_offset).is_some() => {

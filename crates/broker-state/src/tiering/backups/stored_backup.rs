@@ -224,8 +224,7 @@ impl TopicBackup {
                             .objects
                             .iter()
                             .map(|it| it.max_timestamp)
-                            .filter(|it| *it >= 0)
-                            .next_back(),
+                            .rfind(|it| *it >= 0),
                         missing_segments: damaged.len(),
                         backup_ms: self
                             .round_ms

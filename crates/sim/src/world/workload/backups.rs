@@ -24,7 +24,7 @@ use super::groups::{chance, now, pick, random_below, random_duration};
 use super::start::must_succeed_after_heal;
 use super::value_of;
 use super::writer::replicate_offsets_topic;
-use crate::backup_history::Table;
+use crate::backup_history::ApplicationState;
 use crate::history::RecordValue;
 use crate::world::backup_watch::surplus;
 use crate::world::shared::{RunPhase, RunState};
@@ -281,7 +281,7 @@ impl BackupRun {
         Some(records)
     }
 
-    async fn read_all(&self) -> Option<(Table, BTreeMap<i64, RecordValue>, Option<i64>)> {
+    async fn read_all(&self) -> Option<ApplicationState> {
         let records = self
             .insist("reading the table", async || self.read(TABLE).await)
             .await?;
