@@ -16,13 +16,14 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const PAGES: [&str; 4] = ["/", "/livez", "/metrics", "/readyz"];
 
 /// Commands with `--json`, in an order in which each finds the topics and groups that it needs.
-const WITH_JSON: [&[&str]; 25] = [
+const WITH_JSON: [&[&str]; 26] = [
     &["topic", "create", "seen"],
-    &["produce", "seen", "--partition", "0"],
+    &["produce", "seen", "--partition", "0", "--key", "k"],
     &["topic", "list"],
     &["topic", "alter", "seen", "--partitions", "2"],
     &["topic", "describe", "seen"],
     &["consume", "seen", "--from", "earliest", "--exit-at-end"],
+    &["get", "seen", "k"],
     &[
         "group",
         "reset-offsets",
