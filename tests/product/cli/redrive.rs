@@ -217,13 +217,13 @@ fn killed_after_write(broker: &BrokerProcess) {
 }
 
 fn expired(broker: &BrokerProcess) {
-    let queue = FailingQueue::rejected(broker, "aged", 1, 2);
-    letters(broker, "redrive aged --execute").succeed();
-    let run = |line: &str| ottla_line(broker, &line.replace("LEDGER", "dlq.aged.handled"));
+    let queue = FailingQueue::rejected(broker, "outlived", 1, 2);
+    letters(broker, "redrive outlived --execute").succeed();
+    let run = |line: &str| ottla_line(broker, &line.replace("LEDGER", "dlq.outlived.handled"));
     run("config alter topic LEDGER --set retention.ms=1").succeed();
     run("topic trim LEDGER --before latest --yes").succeed();
-    assert_eq!(listed(broker, "aged", "state"), ["uncertain"; 2]);
-    letters(broker, "redrive aged --execute").succeed();
+    assert_eq!(listed(broker, "outlived", "state"), ["uncertain"; 2]);
+    letters(broker, "redrive outlived --execute").succeed();
     assert_eq!(queue.redriven_numbers(), all(2));
 }
 
