@@ -34,6 +34,15 @@ pub(crate) fn suite() -> Suite {
         "a_new_replica_builds_its_index_from_the_object_store",
         tiered,
     );
+    suite.standalone(
+        "a_move_keeps_the_old_replica_until_the_new_one_has_its_index",
+        moved,
+    );
+    suite.standalone_needing(
+        &[Requirement::KafkaTools],
+        "apache_kafka_is_scanned_instead",
+        kafka,
+    );
     suite.standalone_needing(
         &[Requirement::Program("kcat")],
         "keys_of_other_partitioners_are_found_after_partitions_were_added",
@@ -312,4 +321,63 @@ fn tiered() {
     )
     .fail()
     .expect_error_text("INVALID_UPDATE_VERSION");
+}
+
+fn moved() {
+    let store = DirectoryStore::new();
+    let mut cluster = ClusterProcesses::start(3, store.settings()).expect("it starts");
+    let at = cluster.bootstrap();
+    output(
+        &at,
+        &format!("topic create t -p 1 -r 1 {TIERED} -c ottla.key.index=latest"),
+    );
+    output(&at, "produce t --key first --value one");
+    write(&at, "t", 0..30_000, 3_000);
+    eventually("the first records have left the disk", || {
+        let described = json_lines(&ottla_at(&at, "topic describe t --details --json").succeed());
+        described[0]["partitions"][0]["local_start_offset"].as_i64() > Some(10_000)
+    });
+    output(&at, "produce t --key last --value two");
+
+    // Without these objects, the new replica can copy the log, but cannot build its index.
+    let hidden = Vec::from_iter(store.files(".segment").into_iter().map(|file| {
+        let bytes = fs::read(&file).unwrap();
+        fs::remove_file(&file).unwrap();
+        (file, bytes)
+    }));
+    assert!(!hidden.is_empty());
+    let old = partitions_of(&at, "t")[0]["leader"].as_u64().unwrap();
+    let new = old % 3 + 1;
+    output(
+        &at,
+        &format!("partition move t:0 --replicas {new} --no-wait"),
+    );
+    eventually("the new replica has tried to build its index", || {
+        let log = cluster.brokers()[new as usize - 1].log();
+        log.contains("Could not write an index file")
+    });
+    // The leader would have promoted it by now.
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    assert_eq!(partitions_of(&at, "t")[0]["leader"], old);
+    assert_eq!(output(&at, "get t last"), "two\n");
+
+    for (file, bytes) in hidden {
+        fs::write(file, bytes).unwrap();
+    }
+    eventually("the move has ended", || {
+        partitions_of(&at, "t")[0]["replicas"] == json!([new])
+    });
+    assert_eq!(output(&at, "get t first"), "one\n");
+}
+
+fn kafka() {
+    let broker =
+        BrokerProcess::start(BrokerKind::Kafka, BrokerSettings::quick()).expect("it starts");
+    let at = broker.bootstrap();
+    output(&at, "topic create t -p 3");
+    write(&at, "t", 0..30, 10);
+    let found = ottla_at(&at, "get t k7 --history").succeed();
+    found
+        .expect_lines(&["7", "17", "27"])
+        .expect_error_text("reading");
 }

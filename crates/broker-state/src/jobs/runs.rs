@@ -51,6 +51,7 @@ pub fn maintain_runs(broker: &BrokerContext) -> impl Future<Output = ()> + use<>
         tokio::join!(
             it.repeat(CUT_INTERVAL, |replicas| it.cut(replicas.used)),
             it.repeat(CUT_INTERVAL, |replicas| it.cut_remote(replicas.used)),
+            it.repeat(CUT_INTERVAL, |replicas| it.report_indexing(replicas.used)),
             it.repeat(MERGE_INTERVAL, |replicas| it.tidy(replicas)),
             it.repeat(MERGE_INTERVAL, |replicas| it.merge(replicas.used)),
         );
@@ -156,26 +157,30 @@ impl RunMaintenance {
         !unfinished.is_empty()
     }
 
+    /// The replicas whose runs lack records that are only in the object store.
+    async fn lacking_remote_runs(&self, replicas: Vec<Partition>) -> Vec<Partition> {
+        let tiered = replicas
+            .into_iter()
+            .filter(|it| !it.log().remote_list().segments.is_empty());
+        self.visit(tiered.collect(), |it| {
+            Ok(it.log().draft_remote_run()?.is_some())
+        })
+        .await
+    }
+
+    async fn report_indexing(&self, replicas: Vec<Partition>) -> bool {
+        let lacking = self.lacking_remote_runs(replicas).await;
+        let groups = lacking.iter().map(|it| it.log().identity().group_id);
+        self.peers.set_indexing_replicas(&groups.collect());
+        false
+    }
+
     async fn cut_remote(&self, replicas: Vec<Partition>) -> bool {
         let Some(reader) = &self.reader else {
             return false;
         };
-        let tiered = replicas
-            .into_iter()
-            .filter(|it| !it.log().remote_list().segments.is_empty());
-        let lacking = self
-            .visit(tiered.collect(), |it| {
-                Ok(it.log().draft_remote_run()?.is_some())
-            })
-            .await;
-        self.peers.set_indexing_replicas(
-            &lacking
-                .iter()
-                .map(|it| it.log().identity().group_id)
-                .collect(),
-        );
         let mut has_more = false;
-        for partition in lacking {
+        for partition in self.lacking_remote_runs(replicas).await {
             match cut_from_store(reader, &partition).await {
                 Ok(()) => has_more = true,
                 Err(error) => self.warn(&partition, &error),

@@ -18,6 +18,7 @@ use super::in_sync::InSyncTracker;
 use super::leadership_log::LeadershipLog;
 use super::pass_schedule::{PassDuties, PassSchedule, early_pass_delay};
 use super::registry::HostedReplica;
+use super::replica_conditions::ReplicaCondition;
 use crate::group_leaders::GroupLeader;
 use crate::members::{MembershipStep, is_different_directory, next_step};
 use crate::partition::Partition;
@@ -26,6 +27,9 @@ use crate::partition::Partition;
 const GROUPS_PER_STEP: usize = 16;
 /// How long a change of members may take before it is tried again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A new replica learns from the log that its key index lacks the records in the object store, so it can catch up before it has
+/// reported that. It checks twice a second.
+const INDEX_REPORT_DELAY: Duration = Duration::from_secs(3);
 
 /// The monitor's state between passes.
 #[derive(Default)]
@@ -377,12 +381,20 @@ impl Cluster {
             let Some(wanted) = replica.planned_members() else {
                 continue;
             };
+            let log = replica.partition.log();
+            let indexes_store =
+                log.key_index() != Default::default() && !log.remote_list().segments.is_empty();
+            let has_index = |node: NodeId| {
+                let has_reported = |at| now >= at + INDEX_REPORT_DELAY;
+                self.replica_condition(node, *group) != Some(ReplicaCondition::Indexing)
+                    && (!indexes_store
+                        || sync.first_caught_up(*group, node).is_some_and(has_reported))
+            };
             let has_caught_up = |node: NodeId| {
                 let mut now_has = replica.partition.follower_next_indexes().into_iter();
                 let now_has = now_has.find_map(|(other, next)| (other == node).then_some(next));
                 self.is_alive(node.host())
-                    && self.replica_condition(node, *group)
-                        != Some(super::replica_conditions::ReplicaCondition::Indexing)
+                    && has_index(node)
                     && now_has.is_some_and(|next_index| {
                         sync.has_caught_up(
                             *group,

@@ -33,6 +33,8 @@ struct FollowerProgress {
     /// When it last had caught up. It is `None` if its broker has restarted since, or if its log is shorter now: then it is
     /// a new replica that has started from the beginning, and what the one before it had does not count.
     caught_up: Option<Duration>,
+    /// When it first had caught up. It is `None` whenever `caught_up` is.
+    first_caught_up: Option<Duration>,
     /// The end of its log.
     next_index: LogIndex,
 }
@@ -118,6 +120,15 @@ impl InSyncTracker {
         let progress = self.groups.get(&group);
         progress.is_some_and(|progress| progress.has_caught_up(node, next_index, now, lag_max))
     }
+
+    /// When a replica first had the whole log, since this broker leads and since that replica was started.
+    pub(super) fn first_caught_up(&self, group: u64, node: NodeId) -> Option<Duration> {
+        self.groups
+            .get(&group)?
+            .followers
+            .get(&node)?
+            .first_caught_up
+    }
 }
 
 impl GroupProgress {
@@ -133,15 +144,16 @@ impl GroupProgress {
         for (node, next_index) in followers {
             let before = self.followers.get(&node);
             if next_index >= known_end {
-                let caught_up = Some(now);
                 let follower = FollowerProgress {
-                    caught_up,
+                    caught_up: Some(now),
+                    first_caught_up: before.and_then(|it| it.first_caught_up).or(Some(now)),
                     next_index,
                 };
                 self.followers.insert(node, follower);
             } else if before.is_some_and(|before| next_index < before.next_index) {
                 let follower = FollowerProgress {
                     caught_up: None,
+                    first_caught_up: None,
                     next_index,
                 };
                 self.followers.insert(node, follower);
@@ -153,6 +165,7 @@ impl GroupProgress {
     fn note_restart(&mut self, node: NodeId) {
         let unknown = FollowerProgress {
             caught_up: None,
+            first_caught_up: None,
             next_index: LogIndex(0),
         };
         self.followers.insert(node, unknown);
