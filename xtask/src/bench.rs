@@ -50,6 +50,12 @@ enum Measurement {
         #[arg(allow_hyphen_values = true)]
         options: Vec<String>,
     },
+    /// Lookups by key on one broker, beside plain fetches, and what the index costs producers
+    Lookups {
+        /// Options of the program; see `-- --help`
+        #[arg(allow_hyphen_values = true)]
+        options: Vec<String>,
+    },
     /// Delayed records and expected offsets on three brokers: lateness, pending or conditional
     Timers {
         /// Options of the program; see `-- --help`
@@ -72,6 +78,7 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
         Measurement::Floors { options } => ("floors", options),
         Measurement::Instructions { options } => ("instructions", options),
         Measurement::Links { options } => ("links", options),
+        Measurement::Lookups { options } => ("lookups", options),
         Measurement::Timers { options } => ("timers", options),
         Measurement::Versus { options } => ("versus", options),
     };
@@ -89,7 +96,7 @@ fn command_of(program: &str) -> CommandResult<Command> {
                 .env("OTTLA_CONSOLE_SIZE", "10000");
             return Ok(command);
         }
-        "links" | "timers" => {
+        "links" | "lookups" | "timers" => {
             command.env("OTTLA_BIN", shell::broker_under_test()?);
         }
         _ => {}

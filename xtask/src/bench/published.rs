@@ -48,7 +48,7 @@ const COMPARISONS: [(&str, &[&str]); 25] = [
 ];
 
 /// The other programs, with their arguments. Their output is kept as text. `suites` runs a test that prints its figures.
-const OTHERS: [&str; 21] = [
+const OTHERS: [&str; 22] = [
     "floors",
     "instructions --system-calls",
     "instructions produce-small --acls=1",
@@ -62,6 +62,7 @@ const OTHERS: [&str; 21] = [
     "timers push",
     "timers tenant-rate",
     "timers tenant-neighbor",
+    "lookups",
     "links copy --rounds=3",
     "links memory",
     "capture speed",
