@@ -26,6 +26,7 @@ mod security;
 mod serve;
 mod share_groups;
 mod tables;
+mod temporary;
 mod topics;
 
 use ottla_tests::Suite;
@@ -55,6 +56,7 @@ pub(crate) fn suite() -> Suite {
     kafka_quorum::add(&mut suite);
     kafka_tool_names::add(&mut suite);
     dev::add(&mut suite);
+    temporary::add(&mut suite);
     diagnosis::add(&mut suite);
     analyze::add(&mut suite);
     plan::add(&mut suite);

@@ -111,24 +111,39 @@ impl HealthArgs {
         address: &Address,
         security: ConnectionSecurity,
     ) -> Result<String, String> {
-        let options = ConnectionOptions {
-            client_id: "ottla-health".to_owned(),
-            connect_timeout: self.timeout,
-            request_timeout: self.timeout,
-            response_bytes_max: RESPONSE_BYTES_MAX,
-            security,
-        };
-        let connection = BrokerConnection::connect(address, options);
-        let connection = connection.await.map_err(|error| error.to_string())?;
-        let no_topics = |_| MetadataRequest::default().with_topics(Some(Vec::new()));
-        let response = connection.call_with(no_topics).await;
-        let response = response.map_err(|error| error.to_string())?;
-        match response.brokers.len() {
+        match count_brokers(address, security, self.timeout).await? {
             0 => Err("the broker's metadata does not list any brokers yet".to_owned()),
             1 => Ok("the metadata lists 1 broker".to_owned()),
             count => Ok(format!("the metadata lists {count} brokers")),
         }
     }
+}
+
+/// How many brokers this one lists in its metadata.
+async fn count_brokers(
+    address: &Address,
+    security: ConnectionSecurity,
+    timeout: Duration,
+) -> Result<usize, String> {
+    let options = ConnectionOptions {
+        client_id: "ottla-health".to_owned(),
+        connect_timeout: timeout,
+        request_timeout: timeout,
+        response_bytes_max: RESPONSE_BYTES_MAX,
+        security,
+    };
+    let connection = BrokerConnection::connect(address, options);
+    let connection = connection.await.map_err(|error| error.to_string())?;
+    let no_topics = |_| MetadataRequest::default().with_topics(Some(Vec::new()));
+    let response = connection.call_with(no_topics).await;
+    Ok(response.map_err(|error| error.to_string())?.brokers.len())
+}
+
+/// How many brokers this one lists for a client that does not authenticate, if it responds.
+pub(super) async fn listed_brokers(address: &Address, timeout: Duration) -> Option<usize> {
+    count_brokers(address, ConnectionSecurity::default(), timeout)
+        .await
+        .ok()
 }
 
 /// An endpoint of the HTTP port, and the meaning of its status 200.
