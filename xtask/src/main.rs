@@ -60,7 +60,7 @@ enum XtaskCommand {
     /// Build the image of docker/ and test it with a Docker engine: alone, and as a cluster with
     /// compose
     Docker(docker::DockerArgs),
-    /// Build all files of a release: archives, Debian packages, images, the Helm chart, licences and checksums
+    /// Build all files of a release: archives, Debian packages, wheels, npm packages, images, the Helm chart, licences and checksums
     Dist(dist::DistArgs),
     /// Update the list of functions that the linker puts together, so that an idle broker uses less memory
     LinkOrder,

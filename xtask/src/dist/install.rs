@@ -55,6 +55,24 @@ pub(super) fn test_installations(
     Ok(())
 }
 
+/// Installs the wheel for this machine from `dist` into a new virtual environment.
+pub(super) fn test_wheel(directory: &Path, dist: &Path) -> CommandResult {
+    let environment = directory.join("venv");
+    shell::run(
+        shell::command("python3")
+            .args(["-m", "venv"])
+            .arg(&environment),
+    )?;
+    let mut install = shell::command(environment.join("bin/pip"));
+    install.args(["install", "--no-index", "ottla", "--find-links"]);
+    shell::run(install.arg(dist))?;
+    let mut test = shell::command("sh");
+    test.args(["-c", SMOKE_TEST, "sh"]).current_dir(directory);
+    shell::run(test.arg(environment.join("bin/ottla")))?;
+    println!("installed from the wheel");
+    Ok(())
+}
+
 /// Runs the program for aarch64 in an emulator, as the broker and as its client.
 pub(super) fn test_emulated(directory: &Path, archive: &Path) -> CommandResult {
     const EMULATOR: &str = "qemu-aarch64-static";

@@ -30,6 +30,7 @@ const ERROR_PREFIX: &str = "ottla: ";
 #[derive(Clone, Copy)]
 pub(super) struct Ports {
     pub(super) clients: u16,
+    /// With 0, the broker chooses a port, and joins no other broker.
     pub(super) peers: u16,
     pub(super) http: u16,
 }
@@ -98,8 +99,7 @@ impl ClusterPlan {
             .args(["--listen", &address(ports.clients)])
             .args(["--advertise", &address(ports.clients)])
             .args(["--peer-listen", &address(ports.peers)])
-            // With a list of seeds, even a single broker would wait for others to find it.
-            .args((seeds.len() > 1).then(|| format!("--join={}", seeds.join(","))))
+            .args((ports.peers != 0).then(|| format!("--join={}", seeds.join(","))))
             .args(["--http", &address(ports.http), "--data"])
             .arg(self.directory(id))
             .args(self.settings.iter().map(|it| format!("--set={it}")))

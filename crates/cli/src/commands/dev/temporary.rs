@@ -125,7 +125,12 @@ impl TemporaryCluster {
         for _ in 0..options.brokers {
             ports.push(Ports {
                 clients: reserve().await?,
-                peers: reserve().await?,
+                // With a fixed port, a single broker would first wait for the calls of an earlier cluster.
+                peers: if options.brokers > 1 {
+                    reserve().await?
+                } else {
+                    0
+                },
                 http: reserve().await?,
             });
         }
