@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_client::{Client, TopicPartition};
 use ottla_platform::clock;
-use ottla_protocol::records::{BatchBuilder, Compression};
+use ottla_protocol::records::{Batch, BatchBuilder, Compression};
 use ottla_tests::client::create_topic;
 
 pub(crate) const RECORDS_PER_KEY: u64 = 10;
@@ -13,26 +13,33 @@ const KEY_BYTES: usize = 12;
 /// With their headers, they make 16 KiB.
 const BATCH_RECORDS: u64 = 78;
 /// The batches that are on their way at the same time.
-const LANES: u64 = 64;
+const LANES: usize = 64;
 
 pub(crate) struct Table {
     pub(crate) partition: TopicPartition,
     pub(crate) keys: u64,
+    /// They have each key once. They are built beforehand, so that the load generator does not limit the rate.
+    batches: Vec<Batch>,
 }
 
-pub(crate) fn key(number: u64) -> Vec<u8> {
-    let mut key = *b"key-00000000";
-    let mut rest = number;
-    for digit in key[4..].iter_mut().rev() {
-        (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
-    }
-    key.to_vec()
+pub(crate) fn key(number: u64) -> String {
+    format!("key-{number:08}")
 }
 
 impl Table {
     pub(crate) async fn create(client: &Client, name: &str, keys: u64, index: &str) -> Table {
         create_topic(client, name, 1, &[("ottla.key.index", index)]).await;
+        const VALUE: &[u8] = &[b'v'; RECORD_BYTES as usize - KEY_BYTES];
+        let now_ms = clock::system().now_ms();
+        let batches = (0..keys).step_by(BATCH_RECORDS as usize).map(|first| {
+            let mut builder = BatchBuilder::new(Compression::None);
+            for number in first..keys.min(first + BATCH_RECORDS) {
+                builder.push(now_ms, Some(key(number).as_bytes()), Some(VALUE), &[]);
+            }
+            builder.build().expect("it is not compressed")
+        });
         Table {
+            batches: batches.collect(),
             partition: TopicPartition::new(name, 0),
             keys,
         }
@@ -46,20 +53,12 @@ impl Table {
         self.records() * RECORD_BYTES
     }
 
+    /// Appends the batches once for each record of a key.
     pub(crate) async fn fill(&self, client: &Client) {
-        const VALUE: &[u8] = &[b'v'; RECORD_BYTES as usize - KEY_BYTES];
         let lanes = (0..LANES).map(|lane| async move {
-            let step = (LANES * BATCH_RECORDS) as usize;
-            for first in (lane * BATCH_RECORDS..self.records()).step_by(step) {
-                let (mut builder, now_ms) = (
-                    BatchBuilder::new(Compression::None),
-                    clock::system().now_ms(),
-                );
-                for number in first..self.records().min(first + BATCH_RECORDS) {
-                    builder.push(now_ms, Some(&key(number % self.keys)), Some(VALUE), &[]);
-                }
-                let batch = builder.build().expect("it is not compressed");
-                let appended = client.admin().append_batch(&self.partition, &batch).await;
+            let all = (0..RECORDS_PER_KEY).flat_map(|_| &self.batches);
+            for batch in all.skip(lane).step_by(LANES) {
+                let appended = client.admin().append_batch(&self.partition, batch).await;
                 appended.expect("the batch is appended");
             }
         });

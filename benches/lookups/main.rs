@@ -9,10 +9,10 @@ mod reading;
 
 use std::time::{Duration, Instant};
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use load::Table;
-use ottla_client::Client;
 use ottla_client::consumer::KeyLookup;
+use ottla_client::{Client, IfMissing};
 use ottla_tests::client::connect;
 use ottla_tests::process::kill_all_on_panic;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings};
@@ -23,15 +23,31 @@ const ROUNDS: usize = 3;
 /// Measures lookups by key. Each key has ten records of 200 bytes, in batches of 16 KiB.
 #[derive(Parser)]
 struct Options {
+    measurement: Measurement,
     /// The number of keys in the large topic; the small one has a tenth of them
     #[arg(long, default_value_t = 1_000_000)]
     keys: u64,
 }
 
+#[derive(Clone, Copy, ValueEnum)]
+enum Measurement {
+    /// The rate, CPU time and memory of producing with an index and without
+    Producing,
+    /// Lookups beside fetches and a scan. If the system evicts idle pages from its cache, set TMPDIR to /dev/shm
+    Reading,
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     kill_all_on_panic();
-    let keys = Options::parse().keys;
+    let Options { measurement, keys } = Options::parse();
+    match measurement {
+        Measurement::Producing => compare_producing(keys).await,
+        Measurement::Reading => read(keys).await,
+    }
+}
+
+async fn compare_producing(keys: u64) {
     let mut memory = Vec::new();
     for round in 1..=ROUNDS {
         let (plain, indexed) = (produce(keys, "none").await, produce(keys, "history").await);
@@ -52,7 +68,6 @@ async fn main() {
             "the most anonymous memory while producing: {plain:.1} MiB without an index and {indexed:.1} with history"
         );
     }
-    read(keys).await;
 }
 
 struct Produced {
@@ -119,7 +134,10 @@ async fn read(keys: u64) {
     }
     let mut clients = Vec::new();
     for _ in 0..16 {
-        clients.push(connect(&broker).await);
+        let client = connect(&broker).await;
+        let known = client.topic(&large.partition.topic, IfMissing::Fail).await;
+        known.expect("the topic exists");
+        clients.push(client);
     }
     for round in 0..=ROUNDS {
         let (floor, fetch_bytes) = with_peak(&broker, reading::fetches(&clients, &large)).await;

@@ -34,7 +34,10 @@ pub(crate) async fn fetches(clients: &[Client], table: &Table) -> Figures {
             .await
             .remove(0)
             .outcome;
-        assert!(matches!(outcome, FetchOutcome::Records(it) if it.batches().len() == 1));
+        let FetchOutcome::Records(fetched) = outcome else {
+            panic!("the fetch at offset {offset} has no records: {outcome:?}");
+        };
+        assert_eq!(fetched.batches().len(), 1);
     })
     .await
 }

@@ -50,7 +50,7 @@ enum Measurement {
         #[arg(allow_hyphen_values = true)]
         options: Vec<String>,
     },
-    /// Lookups by key on one broker, beside plain fetches, and what the index costs producers
+    /// Lookups by key on one broker, beside plain fetches and plain producing: reading or producing
     Lookups {
         /// Options of the program; see `-- --help`
         #[arg(allow_hyphen_values = true)]

@@ -48,7 +48,7 @@ const COMPARISONS: [(&str, &[&str]); 25] = [
 ];
 
 /// The other programs, with their arguments. Their output is kept as text. `suites` runs a test that prints its figures.
-const OTHERS: [&str; 22] = [
+const OTHERS: [&str; 23] = [
     "floors",
     "instructions --system-calls",
     "instructions produce-small --acls=1",
@@ -62,7 +62,8 @@ const OTHERS: [&str; 22] = [
     "timers push",
     "timers tenant-rate",
     "timers tenant-neighbor",
-    "lookups",
+    "lookups producing",
+    "lookups reading",
     "links copy --rounds=3",
     "links memory",
     "capture speed",
