@@ -110,7 +110,7 @@ async function start(options = {}) {
     `--brokers=${brokers}`,
     ...[topics].flat().map((topic) => `--topic=${topic}`),
     ...[apply].flat().map((file) => `--apply=${absolute(file)}`),
-    ...Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`),
+    ...(settings instanceof Map ? [...settings] : Object.entries(settings)).map(([name, value]) => `--set=${name}=${value}`),
   ]);
   let line = await control.request();
   /** @param {string} command */

@@ -131,7 +131,7 @@ def start(
     brokers: int = 1,
     topics: str | Iterable[str] = (),
     apply: StrPath | Iterable[StrPath] = (),
-    settings: Mapping[str, str | int | float | bool] | None = None,
+    settings: Mapping[str, object] | None = None,
 ) -> Cluster:
     """Starts a cluster on free ports and in a temporary directory, and waits until it is ready.
 
@@ -144,6 +144,8 @@ def start(
     Raises:
         OttlaError: The cluster cannot start. The message is the broker's own.
     """
+    if isinstance(topics, Mapping):
+        raise TypeError('topics must be a list of strings such as "orders:3", and not a mapping')
     arguments = [f"--brokers={brokers}"]
     arguments += [f"--topic={it}" for it in ([topics] if isinstance(topics, str) else topics)]
     arguments += [f"--apply={os.fspath(it)}" for it in ([apply] if isinstance(apply, str | os.PathLike) else apply)]

@@ -114,4 +114,17 @@ fn a_temporary_cluster_that_cannot_start_leaves_nothing() {
     expect_usage_error(temporary(directory.path()).arg("--port=9092"), "--port");
     let replicated = temporary(directory.path()).arg("--topic=orders:1:3");
     expect_usage_error(replicated, "has 3 replicas");
+    let by_default =
+        temporary(directory.path()).args(["--topic=a", "--set=default.replication.factor=3"]);
+    expect_usage_error(by_default, "leave out default.replication.factor");
+    let (file, with_comma) = (
+        directory.path().join("a.toml"),
+        directory.path().join("job,1"),
+    );
+    fs::write(&file, "[[topic]]\nname = 'a'").unwrap();
+    let twice = temporary(directory.path()).args(["--topic=a:1:1:compact", "--apply"]);
+    expect_usage_error(twice.arg(file), "remove one of the definitions");
+    fs::create_dir(&with_comma).unwrap();
+    temporary(&with_comma).fail().expect_error_text("comma");
+    assert!(is_empty(&with_comma));
 }

@@ -155,6 +155,11 @@ pub(crate) fn defines_schemas(paths: &[PathBuf]) -> Result<bool, CommandError> {
     Ok(!files::read(paths)?.schemas.is_empty())
 }
 
+/// The names of the topics that the files define.
+pub(crate) fn defined_topics(paths: &[PathBuf]) -> Result<Vec<String>, CommandError> {
+    Ok(files::read(paths)?.topics.into_keys().collect())
+}
+
 /// Whether other brokers may be the cause: they have not started yet, or they were quicker.
 fn may_pass(error: &ClientError) -> bool {
     use ErrorCode::{InvalidPartitions, InvalidReplicationFactor, TopicAlreadyExists};

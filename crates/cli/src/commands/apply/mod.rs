@@ -25,5 +25,5 @@ mod run;
 mod schemas;
 mod tenants;
 
-pub(crate) use initial::{InitialDefinitions, defines_schemas};
+pub(crate) use initial::{InitialDefinitions, defined_topics, defines_schemas};
 pub(crate) use run::ApplyArgs;

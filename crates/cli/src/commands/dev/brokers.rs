@@ -75,6 +75,13 @@ impl ClusterPlan {
     }
 
     pub(super) fn start(&self, id: usize) -> Result<DevBroker, CommandError> {
+        if self.data.to_string_lossy().contains(',') {
+            return Err(CommandError::Failed(format!(
+                "cannot keep data in {}, because log.dirs takes a comma to separate directories: choose a path without one, \
+                 with --data or, for a temporary cluster, with TMPDIR",
+                self.data.display()
+            )));
+        }
         self.spawn(id).map_err(|error| {
             CommandError::Failed(format!(
                 "cannot start broker {id} in {}: {error}",

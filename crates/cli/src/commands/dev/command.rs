@@ -21,6 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The inter-broker ports follow the client ports at this distance.
 const PEER_PORT_OFFSET: u16 = 100;
 const BROKERS_MAX: u16 = 9;
+const DEFAULT_REPLICAS: &str = "default.replication.factor";
 
 /// Run a local cluster for development or for a test
 ///
@@ -81,6 +82,7 @@ impl DevArgs {
         let mut signals = StopSignals::listen().map_err(CommandError::failed)?;
         let count = self.brokers.unwrap_or(if self.temporary { 1 } else { 3 });
         self.check_replicas(count)?;
+        self.check_topics_are_defined_once()?;
         if self.temporary {
             let options = TemporaryOptions {
                 brokers: count.into(),
@@ -91,8 +93,7 @@ impl DevArgs {
             return options.run(&mut signals).await;
         }
         // Otherwise the brokers apply the files themselves, which needs no credentials.
-        let has_schemas =
-            apply::defines_schemas(&Vec::from_iter(self.apply.iter().map(PathBuf::from)))?;
+        let has_schemas = apply::defines_schemas(&self.files())?;
         let plan = ClusterPlan {
             data: self.data.clone(),
             ports: Vec::from_iter((0..count).map(|it| self.ports(it))),
@@ -147,21 +148,49 @@ impl DevArgs {
         initial.chain(self.set.iter().cloned()).collect()
     }
 
+    fn topics(&self) -> impl Iterator<Item = &str> {
+        self.topic.iter().flat_map(|it| it.split(','))
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        self.apply.iter().map(PathBuf::from).collect()
+    }
+
     /// The brokers would wait a minute for others to join.
     fn check_replicas(&self, brokers: u16) -> Result<(), CommandError> {
-        for topic in self.topic.iter().flat_map(|it| it.split(',')) {
-            let replicas = topic.split(':').nth(2).map(|it| it.trim().parse::<u16>());
+        let mut settings = self.set.iter().filter_map(|it| it.split_once('='));
+        let default = settings.rfind(|it| it.0.trim() == DEFAULT_REPLICAS);
+        for topic in self.topics() {
+            let own = topic.split(':').nth(2).filter(|it| !it.is_empty());
+            let replicas = own
+                .or(default.map(|it| it.1))
+                .map(|it| it.trim().parse::<u16>());
             if let Some(Ok(replicas)) = replicas
                 && replicas > brokers
             {
                 return Err(CommandError::Usage(format!(
-                    "topic {topic} has {replicas} replicas, but the cluster has {}: start more brokers, or leave out the \
-                     number of replicas",
-                    counted(brokers, "broker")
+                    "topic {topic} has {replicas} replicas, but the cluster has {}: start more brokers, or leave out {}",
+                    counted(brokers, "broker"),
+                    own.map_or(DEFAULT_REPLICAS, |_| "the number of replicas")
                 )));
             }
         }
         Ok(())
+    }
+
+    /// A file would remove the configs that it does not list.
+    fn check_topics_are_defined_once(&self) -> Result<(), CommandError> {
+        if self.topic.is_empty() {
+            return Ok(());
+        }
+        let defined = apply::defined_topics(&self.files())?;
+        let mut names = self.topics().filter_map(|it| it.split(':').next());
+        match names.find(|it| defined.iter().any(|name| name == it.trim())) {
+            Some(name) => Err(CommandError::Usage(format!(
+                "topic {name} is defined both as an option and in a file to apply: remove one of the definitions"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether the cluster is new.
