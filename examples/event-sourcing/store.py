@@ -79,6 +79,6 @@ class Store:
         """One request returns up to 1,000 events, however many other products the partition has."""
         more = True
         while more:
-            [page] = lookups.look_up(self.http, EVENTS, product, history="true", after=after)
+            [page] = lookups.look_up(self.http, EVENTS, product, history="true", after=after, partitioner="murmur2")
             yield from page["records"]
             after, more = page["read_through"], page["more"]

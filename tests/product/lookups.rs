@@ -34,6 +34,12 @@ pub(crate) fn suite() -> Suite {
         "a_new_replica_builds_its_index_from_the_object_store",
         tiered,
     );
+    suite.standalone("a_key_is_found_with_each_version_of_its_schema", versions);
+    suite.standalone(
+        "records_from_before_expected_offsets_are_found_in_any_partition",
+        before_expected_offsets,
+    );
+    suite.standalone("a_hanging_leader_does_not_stop_a_lookup", hanging_leader);
     suite.standalone(
         "a_move_keeps_the_old_replica_until_the_new_one_has_its_index",
         moved,
@@ -380,4 +386,90 @@ fn kafka() {
     found
         .expect_lines(&["7", "17", "27"])
         .expect_error_text("reading");
+}
+
+fn versions() {
+    let (broker, http) = start();
+    let at = broker.bootstrap();
+    let registry = format!("--registry http://{}", http.address);
+    output(&at, "topic create t -p 1 -c ottla.key.index=history");
+    let (id, region) = (
+        json!({"name": "id", "type": "long"}),
+        json!({"name": "region", "type": "string", "default": ""}),
+    );
+    for (fields, value) in [(json!([id]), "one"), (json!([id, region]), "two")] {
+        let schema = json!({"type": "record", "name": "Key", "fields": fields});
+        http.register("t-key", &json!({"schema": schema.to_string()}));
+        if value == "two" {
+            assert_eq!(
+                output(&at, &format!(r#"get t {{"id":2}} --encode {registry}"#)),
+                "one\n"
+            );
+        }
+        output(
+            &at,
+            &format!(r#"produce t --key-schema t-key --key {{"id":2}} --value {value} {registry}"#),
+        );
+    }
+    for (options, expected) in [
+        ("--encode", "two\n"),
+        ("--encode --history", "one\ntwo\n"),
+        ("--encode --history --scan", "one\ntwo\n"),
+        ("--key-schema t-key:1", "one\n"),
+    ] {
+        let found = output(&at, &format!(r#"get t {{"id":2}} {options} {registry}"#));
+        assert_eq!(found, expected, "{options}");
+    }
+    ottla_at(
+        &at,
+        &format!(r#"get t {{"id":2,"region":"north"}} --encode {registry}"#),
+    )
+    .fail()
+    .expect_error_text("has no record");
+    let key = "%7B%22id%22:2%7D";
+    let page = &http.get(&format!(
+        "/topics/t/lookup?key={key}&key_format=schema&history=true&limit=1"
+    ))["partitions"][0];
+    assert_eq!(
+        [
+            &page["records"][0]["value"],
+            &page["read_through"],
+            &page["more"]
+        ],
+        [&json!("one"), &json!(0), &json!(true)]
+    );
+}
+
+fn before_expected_offsets() {
+    let (broker, http) = start();
+    let at = broker.bootstrap();
+    output(&at, "topic create t -p 3 -c ottla.key.index=latest");
+    let keys = ["k0", "k1", "k2", "k3", "k4", "k5"];
+    for key in keys {
+        output(
+            &at,
+            &format!("produce t --partition 0 --key {key} --value old"),
+        );
+    }
+    output(
+        &at,
+        "config alter topic t --set ottla.expected.offsets=strict",
+    );
+    for key in keys {
+        assert_eq!(output(&at, &format!("get t {key}")), "old\n");
+    }
+    let absent = http.get("/topics/t/lookup?key=absent");
+    assert_eq!(absent["partitions"].as_array().map(Vec::len), Some(1));
+}
+
+fn hanging_leader() {
+    let mut cluster = ClusterProcesses::start(3, BrokerSettings::quick()).expect("it starts");
+    let at = cluster.bootstrap();
+    output(&at, "topic create t -p 1 -r 3 -c ottla.key.index=latest");
+    output(&at, "produce t --key k --value one");
+    wait_for_in_sync(&at, "t", 3);
+    let leader = partitions_of(&at, "t")[0]["leader"].as_u64().unwrap() as usize;
+    let other = cluster.brokers()[leader % 3].bootstrap();
+    cluster.brokers()[leader - 1].pause();
+    assert_eq!(output(&other, "get t k"), "one\n");
 }

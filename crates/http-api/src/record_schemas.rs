@@ -1,6 +1,7 @@
 //! The schemas of this broker's registry that one user may read, for decoding and encoding records.
 
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key, subject_of};
+use ottla_client::consumer::KEY_ENCODINGS_MAX;
 use ottla_record_formats::encode::PartEncoder;
 use ottla_record_formats::{
     DataFormat, DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource,
@@ -52,4 +53,36 @@ pub(crate) fn encode_text(
         PartEncoder::Format(format)
     };
     encoder.encode(text.as_bytes()).map(Vec::from)
+}
+
+/// Encodes a key that a user has typed. With the format `schema`, returns its encoding by each version of the topic's subject that it
+/// matches, the newest first, because records keep the version that they were written with. May block.
+pub(crate) fn key_encodings(
+    rights: SubjectRights<'_>,
+    topic: &str,
+    format: DataFormat,
+    text: &str,
+) -> Result<Vec<Vec<u8>>, String> {
+    let latest = encode_text(rights, (topic, RecordPart::Key), format, text);
+    let image = rights.broker.metadata_cache.current();
+    let subject = subject_of(image.registry(), topic, RecordPart::Key);
+    if format != DataFormat::Schema || !rights.shows(&subject) {
+        return latest.map(|it| vec![it]);
+    }
+    let ids = Vec::from_iter(image.registry().versions(&subject).rev().map(|it| it.id));
+    if ids.len() > KEY_ENCODINGS_MAX {
+        return Err(format!(
+            "the subject {topic}-key has more than {KEY_ENCODINGS_MAX} versions: give the key's bytes instead"
+        ));
+    }
+    let mut keys = Vec::new();
+    for id in ids {
+        let found = ReadableSchemas(rights).find(topic, RecordPart::Key, SchemaName::Id(id));
+        let encoder = PartEncoder::Schema(found.map_err(|it| it.to_string())?, None);
+        keys.extend(encoder.encode(text.as_bytes()).map(Vec::from));
+    }
+    if keys.is_empty() {
+        keys.push(latest?);
+    }
+    Ok(keys)
 }

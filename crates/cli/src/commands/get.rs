@@ -133,9 +133,9 @@ impl GetArgs {
             )));
         }
         let mut schemas = SchemaCache::new(&client, &self.connect, &self.registry);
-        let key = self
+        let keys = self
             .encoding
-            .encode(
+            .encodings(
                 &self.topic,
                 &self.key,
                 self.print.key_format(),
@@ -152,7 +152,7 @@ impl GetArgs {
                     it.min(PAGE_RECORDS_MAX.into()) as u32
                 }),
                 timeout: self.timeout,
-                ..KeyLookup::of(key)
+                ..KeyLookup::of_encodings(keys)
             },
             printer: RecordPrinter::start(&self.print, RecordFilter::default(), schemas)?,
             args: &self,
@@ -242,15 +242,15 @@ impl KeyReader<'_> {
         let args = self.args;
         self.scan = Some(TransferProgress::start(false));
         let numbers = match args.place() {
-            KeyPlace::Anywhere if partitions > 1 && args.after.or(args.min_offset).is_some() => {
-                return Err(failure(LookupError::Problem(
-                    TopicPartition::new(&*args.topic, 0),
-                    LookupProblem::NeedsPartition,
-                )));
-            }
             KeyPlace::Anywhere => Vec::from_iter((0..).take(partitions)),
-            place => vec![place.first_partition(&self.lookup.key, partitions)],
+            place => place.home_partitions(&self.lookup, partitions),
         };
+        if numbers.len() > 1 && self.lookup.has_offset() {
+            return Err(failure(LookupError::Problem(
+                TopicPartition::new(&*args.topic, 0),
+                LookupProblem::NeedsPartition,
+            )));
+        }
         for number in numbers {
             self.print_partition(&TopicPartition::new(&*args.topic, number), None)
                 .await?;
@@ -271,7 +271,7 @@ impl KeyReader<'_> {
             Vec::new(),
         );
         while let Some(page) = pages.try_next().await? {
-            if page.more || !page.records.is_empty() {
+            if !page.is_empty() {
                 found.push((
                     page.partition.clone(),
                     (found.len() < KEPT_PAGES_MAX).then_some(page),

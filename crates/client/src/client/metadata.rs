@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_protocol::ErrorCode;
+use ottla_protocol::{ErrorCode, NodeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -96,6 +96,16 @@ impl Client {
         topics: &[&str],
         if_missing: IfMissing,
     ) -> Result<TopicErrors, ClientError> {
+        self.refresh_metadata_at(None, topics, if_missing).await
+    }
+
+    /// The same, from this broker if one is given.
+    pub(crate) async fn refresh_metadata_at(
+        &self,
+        broker: Option<NodeId>,
+        topics: &[&str],
+        if_missing: IfMissing,
+    ) -> Result<TopicErrors, ClientError> {
         let asked = topics.iter().map(|name| {
             MetadataRequestTopic::default().with_name(Some(TopicName(str_bytes(name))))
         });
@@ -106,7 +116,10 @@ impl Client {
                 // Before version 4 there is no such choice.
                 .with_allow_auto_topic_creation(version < 4 || if_missing == IfMissing::Create)
         };
-        let response = self.send_to_any_node(build).await?;
+        let response = match broker {
+            Some(broker) => self.send_to_node(broker, build).await?,
+            None => self.send_to_any_node(build).await?,
+        };
         check_top_level_error(response.error_code)?;
         let mut state = self.cache().state.lock();
         let (view, errors) = state.view.with_response(&response);

@@ -1,11 +1,12 @@
-//! Finds the records of a key: with the index of an Ottla broker, or by reading a partition.
+//! Finds the records of a key with the index of an Ottla broker.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use ottla_protocol::extensions::lookup::{
     IndexStatus, LOOKUP_TAG, LookupKind, LookupProblem, LookupReport, LookupRequest,
     PAGE_RECORDS_MAX, PartitionChoice,
@@ -13,25 +14,31 @@ use ottla_protocol::extensions::lookup::{
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse, TopicName};
 use ottla_protocol::partitioner::key_hashes;
-use ottla_protocol::records::{Batches, Record};
+use ottla_protocol::records::Batches;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{ConsumerConfig, ConsumerError, FetchOutcome};
+use super::{ConsumerError, LookupPage};
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
 use crate::limits::DECOMPRESSED_BYTES_MAX;
-use crate::partition::{IsolationLevel, OffsetSpec, TopicPartition};
+use crate::partition::{IsolationLevel, TopicPartition};
 use crate::wire::str_bytes;
 
 /// It is the only version with both tagged fields and names of topics.
 const VERSION: i16 = 12;
 const PARTITIONS_AT_ONCE: usize = 16;
-const SCANNED_PAGE_BYTES_MAX: usize = 1 << 20;
+/// While a leader does not respond, another broker is asked this often whether it has been replaced.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const THROTTLE_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The most encodings of a key that callers should look up, because each costs a request for each partition.
+pub const KEY_ENCODINGS_MAX: usize = 32;
 
 #[derive(Clone, Debug)]
 pub struct KeyLookup {
     pub key: Bytes,
+    /// The same key, as other versions of its schema encode it. The records of all encodings are returned.
+    pub other_encodings: Vec<Bytes>,
     /// Otherwise only the newest record is wanted.
     pub is_history: bool,
     /// The records up to and including this offset are left out.
@@ -46,7 +53,7 @@ pub struct KeyLookup {
 /// The partitions to ask.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum KeyPlace {
-    /// All, unless the topic accepts the key in only one.
+    /// All. With an offset, the topic must accept the key in only one partition, and that one is asked.
     Anywhere,
     Partition(i32),
     Partitioner(Partitioner),
@@ -58,17 +65,6 @@ pub enum Partitioner {
     Murmur2,
     Crc32,
     Fnv1a,
-}
-
-/// What one partition has of a key.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct LookupPage {
-    pub partition: TopicPartition,
-    pub records: Vec<Record>,
-    /// The answer is complete up to and including this offset. It is the `after` of the next page.
-    pub read_through: Offset,
-    pub more: bool,
-    pub log_start_offset: Offset,
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
@@ -103,12 +99,37 @@ impl KeyLookup {
     pub fn of(key: impl Into<Bytes>) -> KeyLookup {
         KeyLookup {
             key: key.into(),
+            other_encodings: Vec::new(),
             is_history: false,
             after: None,
             min_offset: None,
             records_max: PAGE_RECORDS_MAX,
             timeout: Duration::from_secs(30),
         }
+    }
+
+    /// Asks for the newest record with any of these keys.
+    ///
+    /// # Panics
+    /// There is no key.
+    pub fn of_encodings(keys: Vec<Vec<u8>>) -> KeyLookup {
+        let mut keys = keys.into_iter().map(Bytes::from);
+        let mut lookup = KeyLookup::of(keys.next().expect("a key has an encoding"));
+        for key in keys {
+            if lookup.keys().all(|it| *it != key) {
+                lookup.other_encodings.push(key);
+            }
+        }
+        lookup
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        std::iter::once(&self.key).chain(&self.other_encodings)
+    }
+
+    /// An offset belongs to one partition.
+    pub fn has_offset(&self) -> bool {
+        self.first_offset() > Offset::ZERO || self.min_offset.is_some()
     }
 
     fn request(&self, choice: PartitionChoice) -> LookupRequest {
@@ -125,14 +146,19 @@ impl KeyLookup {
         }
     }
 
-    fn first_offset(&self) -> Offset {
+    pub(super) fn first_offset(&self) -> Offset {
         self.after.map_or(Offset::ZERO, |it| it.saturating_add(1))
     }
 }
 
 impl KeyPlace {
-    /// The partition to ask first, among this many.
-    pub fn first_partition(self, key: &[u8], partitions: usize) -> i32 {
+    /// The partitions in which the encodings of the key belong, among this many.
+    pub fn home_partitions(self, lookup: &KeyLookup, partitions: usize) -> Vec<i32> {
+        let homes = lookup.keys().map(|it| self.home_partition(it, partitions));
+        BTreeSet::from_iter(homes).into_iter().collect()
+    }
+
+    fn home_partition(self, key: &[u8], partitions: usize) -> i32 {
         let partitioner = match self {
             KeyPlace::Partition(number) => return number,
             KeyPlace::Partitioner(partitioner) => partitioner,
@@ -155,6 +181,9 @@ impl LookupError {
 
 impl Client {
     /// Returns the first page of each partition that can have the key, in the order of the partitions.
+    ///
+    /// If the topic accepts the key in only one partition, that one comes first. The others follow only if they have records of
+    /// the key, from before the topic had that rule.
     pub async fn look_up<'a>(
         &'a self,
         topic: &str,
@@ -169,10 +198,8 @@ impl Client {
         };
         let mut count = known.partitions.len();
         let (first, report) = loop {
-            let partition = TopicPartition::new(
-                known.name.clone(),
-                place.first_partition(&lookup.key, count),
-            );
+            let partition =
+                TopicPartition::new(known.name.clone(), place.home_partition(&lookup.key, count));
             let (page, report) = self
                 .ask_leader(&partition, lookup, lookup.request(choice))
                 .await?;
@@ -182,21 +209,41 @@ impl Client {
             }
             count = report.partitions;
         };
-        if place != KeyPlace::Anywhere || report.is_only_partition {
-            return Ok(stream::iter([Ok(first)]).boxed());
+        let homes = place.home_partitions(lookup, count);
+        if lookup.has_offset() && homes.len() > 1 {
+            return Err(LookupError::Problem(
+                first.partition,
+                LookupProblem::NeedsPartition,
+            ));
         }
-        let pages = (0..).take(count).map(move |number| {
-            let known_page = (number == first.partition.partition).then(|| first.clone());
+        let all = (0..).take(count);
+        let (listed, others) = if place != KeyPlace::Anywhere || lookup.has_offset() {
+            (homes, Vec::new())
+        } else if report.is_only_partition {
+            all.partition(|it| homes.contains(it))
+        } else {
+            (all.collect(), Vec::new())
+        };
+        let first = Some(first).filter(|_| lookup.other_encodings.is_empty());
+        let numbers = listed.into_iter().map(|it| (it, true));
+        let numbers = numbers.chain(others.into_iter().map(|it| (it, false)));
+        let pages = numbers.map(move |(number, is_listed)| {
+            let known_page = first.as_ref().filter(|it| it.partition.partition == number);
+            let known_page = known_page.cloned();
             let partition = TopicPartition::new(known.name.clone(), number);
             async move {
-                match known_page {
-                    Some(page) => Ok(page),
-                    None => self.look_up_in(&partition, lookup).await,
-                }
+                let page = match known_page {
+                    Some(page) => page,
+                    None => self.look_up_in(&partition, lookup).await?,
+                };
+                Ok(Some(page).filter(|it| is_listed || !it.is_empty()))
             }
             .boxed()
         });
-        Ok(stream::iter(pages).buffered(PARTITIONS_AT_ONCE).boxed())
+        let pages = stream::iter(pages).buffered(PARTITIONS_AT_ONCE);
+        Ok(pages
+            .try_filter_map(|it| std::future::ready(Ok(it)))
+            .boxed())
     }
 
     pub async fn look_up_in(
@@ -204,13 +251,21 @@ impl Client {
         partition: &TopicPartition,
         lookup: &KeyLookup,
     ) -> Result<LookupPage, LookupError> {
-        Ok(self
-            .ask_leader(partition, lookup, lookup.request(PartitionChoice::Named))
-            .await?
-            .0)
+        let ask = |key: &Bytes| {
+            let request = LookupRequest {
+                key: key.clone(),
+                ..lookup.request(PartitionChoice::Named)
+            };
+            self.ask_leader(partition, lookup, request)
+        };
+        let mut page = ask(&lookup.key).await?.0;
+        for key in &lookup.other_encodings {
+            page = page.merge(ask(key).await?.0, lookup);
+        }
+        Ok(page)
     }
 
-    /// Asks this broker once, even if it is not known to lead the partition.
+    /// Asks this broker once for the first encoding, even if it is not known to lead the partition.
     pub async fn look_up_at(
         &self,
         broker: NodeId,
@@ -260,10 +315,11 @@ impl Client {
         loop {
             let left = lookup.timeout.saturating_sub(begun.elapsed());
             let answer = match self.view().leader(&partition.topic, partition.partition) {
-                Some(leader) => {
-                    self.ask_broker(leader, partition, lookup.first_offset(), &request, left)
-                        .await
-                }
+                Some(leader) => tokio::select! {
+                    biased;
+                    answer = self.ask_broker(leader, partition, lookup.first_offset(), &request, left) => answer,
+                    () = self.leader_is_replaced(partition, leader) => continue,
+                },
                 None => Err(ClientError::NoLeader {
                     topic: partition.topic.to_string(),
                     partition: partition.partition,
@@ -283,9 +339,34 @@ impl Client {
                 answer => return answer,
             }
             // A failure here shows in the next attempt.
-            let _ = self
-                .refresh_metadata(&[&partition.topic], IfMissing::Fail)
-                .await;
+            let topics = [&*partition.topic];
+            let refresh = self.refresh_metadata(&topics, IfMissing::Fail);
+            let _ = timeout(LEADER_CHECK_INTERVAL * 4, refresh).await;
+        }
+    }
+
+    /// A broker that hangs keeps its connections open, so only the other brokers can tell that it no longer leads.
+    async fn leader_is_replaced(&self, partition: &TopicPartition, leader: NodeId) {
+        let topics = [&*partition.topic];
+        loop {
+            sleep(LEADER_CHECK_INTERVAL).await;
+            let others = Vec::from_iter(
+                self.view()
+                    .brokers
+                    .keys()
+                    .copied()
+                    .filter(|it| *it != leader),
+            );
+            let Some(other) = others.get(self.random_u64() as usize % others.len().max(1)) else {
+                continue;
+            };
+            let refresh = self.refresh_metadata_at(Some(*other), &topics, IfMissing::Fail);
+            // The next check asks again.
+            let _ = timeout(LEADER_CHECK_INTERVAL * 2, Box::pin(refresh)).await;
+            let current = self.view().leader(&partition.topic, partition.partition);
+            if current.is_some_and(|it| it != leader) {
+                return;
+            }
         }
     }
 
@@ -334,110 +415,15 @@ impl Client {
                 .response()
                 .await
         };
-        page_of(
-            partition,
-            response.await.map_err(|error| ClientError::Connection {
-                broker: address,
-                error,
-            })?,
-        )
-    }
-
-    /// Gives the same answer as [`look_up_in`](Self::look_up_in) by reading the partition, so it needs no index. It does not
-    /// wait for `min_offset`. `progress` gets the size of each fetch.
-    pub async fn scan_for_key(
-        &self,
-        partition: &TopicPartition,
-        lookup: &KeyLookup,
-        mut progress: impl FnMut(usize),
-    ) -> Result<LookupPage, LookupError> {
-        let offset = async |spec| {
-            let mut listed = self
-                .admin()
-                .list_offsets(
-                    [(partition.clone(), spec)].into(),
-                    IsolationLevel::ReadCommitted,
-                )
-                .await;
-            listed
-                .remove(partition)
-                .expect("each partition has a result")
-                .map(|it| it.offset)
-        };
-        let (start, end) = (
-            offset(OffsetSpec::Earliest).await?,
-            offset(OffsetSpec::Latest).await?,
-        );
-        if let Some(offset) = lookup.after.max(lookup.min_offset).filter(|it| *it >= end) {
-            return Err(LookupError::Problem(
-                partition.clone(),
-                LookupProblem::NotStable {
-                    offset: offset.0,
-                    last: end.0 - 1,
-                },
-            ));
+        let response = response.await.map_err(|error| ClientError::Connection {
+            broker: address,
+            error,
+        })?;
+        // The broker delays only the next request of this connection, and many callers make no further one.
+        if let Ok(throttle_ms @ 1..) = u64::try_from(response.throttle_time_ms) {
+            sleep(Duration::from_millis(throttle_ms).min(THROTTLE_WAIT_MAX)).await;
         }
-        let mut page = LookupPage {
-            partition: partition.clone(),
-            records: Vec::new(),
-            read_through: Offset(end.0 - 1),
-            more: false,
-            log_start_offset: start,
-        };
-        let config = ConsumerConfig {
-            isolation: IsolationLevel::ReadCommitted,
-            ..ConsumerConfig::default()
-        };
-        let (mut next, mut page_bytes, mut advanced_at) =
-            (lookup.first_offset().max(start), 0, Instant::now());
-        while next < end {
-            let leader = self.view().leader(&partition.topic, partition.partition);
-            let fetched = match self
-                .fetch_once(leader, &config, vec![(partition.clone(), next)])
-                .await
-                .remove(0)
-                .outcome
-            {
-                FetchOutcome::Records(fetched) => fetched,
-                FetchOutcome::Failed(error) => return Err(error.into()),
-                FetchOutcome::Empty | FetchOutcome::Retry
-                    if advanced_at.elapsed() < self.config().call_timeout =>
-                {
-                    continue;
-                }
-                FetchOutcome::Empty | FetchOutcome::Retry => {
-                    return Err(ClientError::rejected(
-                        partition.to_string(),
-                        ErrorCode::RequestTimedOut,
-                        None,
-                    )
-                    .into());
-                }
-            };
-            let fetched_bytes: usize = fetched.batches().iter().map(|it| it.size_bytes()).sum();
-            for record in fetched.records() {
-                let record = record?;
-                if record.offset >= end || record.key.as_ref() != Some(&lookup.key) {
-                    continue;
-                } else if !lookup.is_history {
-                    page.records.clear();
-                } else if page.records.len() >= lookup.records_max.max(1) as usize
-                    || page_bytes >= SCANNED_PAGE_BYTES_MAX
-                {
-                    return Ok(LookupPage {
-                        read_through: Offset(record.offset.0 - 1),
-                        more: true,
-                        ..page
-                    });
-                }
-                // A record keeps its whole response in memory.
-                page_bytes += (fetched_bytes / 16).max(record.value.as_ref().map_or(0, Bytes::len));
-                page.records.push(record);
-            }
-            progress(fetched_bytes);
-            (next, advanced_at) = (fetched.next_offset, Instant::now());
-        }
-        Ok(page)
+        page_of(partition, response)
     }
 }
 

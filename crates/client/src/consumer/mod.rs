@@ -10,7 +10,7 @@
 //! - `request`: a Fetch request and its response;
 //! - `fetcher`: the task that fetches ahead;
 //! - `single_fetch`: one fetch, for callers that keep the positions themselves;
-//! - `lookup`: the records of one key.
+//! - `lookup`, `lookup_page` and `key_scan`: the records of one key.
 
 pub(crate) mod batch_filter;
 mod config;
@@ -20,7 +20,9 @@ mod fetched;
 mod fetcher;
 mod group;
 mod handle;
+mod key_scan;
 mod lookup;
+mod lookup_page;
 mod request;
 mod share;
 mod single_fetch;
@@ -33,6 +35,7 @@ pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
 pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
-pub use lookup::{KeyLookup, KeyPlace, LookupError, LookupPage, Partitioner};
+pub use lookup::{KEY_ENCODINGS_MAX, KeyLookup, KeyPlace, LookupError, Partitioner};
+pub use lookup_page::LookupPage;
 pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

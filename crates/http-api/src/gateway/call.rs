@@ -94,6 +94,10 @@ impl GatewayCall {
         found.map(|(_, value)| &**value)
     }
 
+    pub(super) fn query_count(&self, name: &str) -> usize {
+        self.query.iter().filter(|(own, _)| own == name).count()
+    }
+
     /// Clients write -1 for "as you like".
     pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, GatewayError> {
         let text = self.query(name).filter(|it| *it != "-1");

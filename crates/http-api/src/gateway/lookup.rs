@@ -14,13 +14,13 @@ use ottla_client::consumer::{KeyLookup, KeyPlace, LookupError, LookupPage};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::{LookupProblem, PAGE_RECORDS_MAX};
 use ottla_record_formats::envelope::{write_decoded, write_raw};
-use ottla_record_formats::{DataFormat, DecodeError, DecodedRecord, RecordFormats, RecordPart};
+use ottla_record_formats::{DataFormat, DecodeError, DecodedRecord, RecordFormats};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::call::{GatewayCall, partition_of};
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
 use super::limits::{READ_WAIT_MAX, RENDERED_BYTES_MAX};
-use crate::record_schemas::{ReadableSchemas, encode_text};
+use crate::record_schemas::{ReadableSchemas, key_encodings};
 use crate::registry::shown;
 use crate::reply::response;
 
@@ -69,7 +69,6 @@ pub(super) async fn look_up(call: Arc<GatewayCall>) -> GatewayResult {
         )
     };
     let lookup = KeyLookup {
-        key: key_of(&call, &topic, formats.key).await?,
         is_history: flag(&call, "history")?.unwrap_or(false),
         after: offset("after")?,
         min_offset: offset("min_offset")?,
@@ -80,6 +79,7 @@ pub(super) async fn look_up(call: Arc<GatewayCall>) -> GatewayResult {
             .number("timeout")?
             .map_or(WAIT_DEFAULT, Duration::from_millis)
             .min(READ_WAIT_MAX),
+        ..KeyLookup::of_encodings(keys_of(&call, &topic, formats.key).await?)
     };
     if lookup.records_max == 0 {
         return Err(bad_request("The parameter 'limit' must be at least 1."));
@@ -143,11 +143,16 @@ fn place_of(call: &GatewayCall, topic: &TopicMetadata) -> Result<KeyPlace, Gatew
     }
 }
 
-async fn key_of(
+async fn keys_of(
     call: &Arc<GatewayCall>,
     topic: &TopicMetadata,
     format: DataFormat,
-) -> Result<Bytes, GatewayError> {
+) -> Result<Vec<Vec<u8>>, GatewayError> {
+    if call.query_count("key") + call.query_count("key_base64") > 1 {
+        return Err(bad_request(
+            "A lookup takes only one key, in one of the parameters 'key' and 'key_base64'.",
+        ));
+    }
     let text = match (call.query("key"), call.query("key_base64")) {
         (Some(text), None) if text.contains(char::REPLACEMENT_CHARACTER) => {
             return Err(bad_request(
@@ -163,7 +168,7 @@ async fn key_of(
                 .replace('_', "/");
             return STANDARD_NO_PAD
                 .decode(standard)
-                .map(Bytes::from)
+                .map(|it| vec![it])
                 .map_err(|_| bad_request("The parameter 'key_base64' is not valid Base64."));
         }
         _ => {
@@ -173,12 +178,11 @@ async fn key_of(
         }
     };
     if matches!(format, DataFormat::Auto | DataFormat::Text) {
-        return Ok(text.into());
+        return Ok(vec![text.into()]);
     }
     let (caller, topic) = (Arc::clone(call), Arc::clone(&topic.name));
     let encode = move || {
-        let key = encode_text(caller.rights(), (&topic, RecordPart::Key), format, &text);
-        key.map(Bytes::from)
+        key_encodings(caller.rights(), &topic, format, &text)
             .map_err(|why| bad_request(format!("The key cannot be encoded: {}", shown(&why))))
     };
     call.service().convert(encode).await

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::forwarding::check_forwarding;
 use super::resolved::ConfigValues;
 use super::{ConfigValue, TopicConfig, TopicConfigDefaults, TopicConfigKey, topic_key};
+use ottla_protocol::extensions::lookup::KEY_INDEX;
 use ottla_protocol::extensions::store_report::BACKUP;
 
 /// Why a topic configuration is invalid.
@@ -31,7 +32,7 @@ pub enum InvalidConfig {
     #[error("{0}")]
     Forwarding(String),
     /// The key would have no effect; rejected instead of silently ignored.
-    #[error("{key}=true cannot be set: {reason}")]
+    #[error("{key}{} cannot be set: {reason}", if *key == KEY_INDEX { "" } else { "=true" })]
     Unsupported {
         key: &'static str,
         reason: &'static str,

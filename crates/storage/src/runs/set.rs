@@ -94,7 +94,10 @@ impl LogShared {
                 // A log that was restored from the object store may lack its old epochs.
                 && inner.derived.epochs.epoch_at(Offset(run.end().0 - 1)).unwrap_or(LeaderEpoch::UNKNOWN)
                     == run.source.last_epoch;
-            if follows && is_of_log && !run.is_damaged.load(Ordering::Relaxed) {
+            if follows && is_of_log && run.is_damaged.load(Ordering::Relaxed) {
+                tracing::warn!(path = %run.path.display(), "An index file is damaged or missing; building it again");
+                obsolete.push(run);
+            } else if follows && is_of_log {
                 end = run.end();
                 kept.push(run);
             } else {

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
+use ottla_client::consumer::KEY_ENCODINGS_MAX;
 use ottla_record_formats::encode::PartEncoder;
 use ottla_record_formats::envelope::{EnvelopePart, RecordEnvelope};
 use ottla_record_formats::{DataFormat, RecordPart, SchemaSource};
@@ -50,7 +51,7 @@ pub(super) struct EncodingArgs {
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Encoding")]
 pub(in crate::commands) struct KeyEncodingArgs {
-    /// Encode the key, which is JSON, with the latest schema of the subject TOPIC-key
+    /// Encode the key, which is JSON, with each version of the subject TOPIC-key that it matches
     #[arg(short, long, conflicts_with = "key_format")]
     encode: bool,
 
@@ -64,14 +65,15 @@ pub(in crate::commands) struct KeyEncodingArgs {
 }
 
 impl KeyEncodingArgs {
-    /// Returns the bytes that `ottla produce` would send.
-    pub(in crate::commands) async fn encode(
+    /// Returns the bytes that `ottla produce` would send. Unless a schema is named, it adds those of the subject's other versions,
+    /// because records keep the version that they were written with.
+    pub(in crate::commands) async fn encodings(
         &self,
         topic: &str,
         key: &str,
         format: Option<DataFormat>,
         schemas: &mut SchemaCache,
-    ) -> Result<Vec<u8>, CommandError> {
+    ) -> Result<Vec<Vec<u8>>, CommandError> {
         let args = EncodingArgs {
             key_format: format.or(self.encode.then_some(DataFormat::Schema)),
             key_schema: self.key_schema.clone(),
@@ -82,10 +84,31 @@ impl KeyEncodingArgs {
             .encoder(topic, RecordPart::Key, schemas)
             .await?
             .unwrap_or(PartEncoder::Format(DataFormat::Text));
-        let encoded = encoder.encode(key.as_bytes());
-        encoded
-            .map(Vec::from)
-            .map_err(|why| CommandError::Failed(failure(RecordPart::Key, &why)))
+        let mut keys = Vec::new();
+        if matches!(encoder, PartEncoder::Schema(..)) && self.key_schema.is_none() {
+            let ids = schemas
+                .ids_of(&format!("{topic}-key"), KEY_ENCODINGS_MAX)
+                .await?;
+            let ids = ids.ok_or_else(|| {
+                CommandError::Failed(format!(
+                    "the subject {topic}-key has more than {KEY_ENCODINGS_MAX} versions: choose one with --key-schema"
+                ))
+            })?;
+            for id in ids.into_iter().rev() {
+                let found = schemas.named(&id.to_string()).await?.ok_or_else(|| {
+                    CommandError::Failed(format!(
+                        "the registry no longer has schema {id}: try again"
+                    ))
+                })?;
+                let encoder = PartEncoder::Schema(found, self.key_message.clone());
+                keys.extend(encoder.encode(key.as_bytes()).map(Vec::from));
+            }
+        }
+        if keys.is_empty() {
+            let encoded = encoder.encode(key.as_bytes()).map(Vec::from);
+            keys.push(encoded.map_err(|why| CommandError::Failed(failure(RecordPart::Key, &why)))?);
+        }
+        Ok(keys)
     }
 }
 

@@ -154,6 +154,27 @@ impl SchemaCache {
         Ok(names)
     }
 
+    /// The IDs of a subject's versions, including the soft-deleted ones, or `None` if it has more than `count_max`.
+    pub(in crate::commands) async fn ids_of(
+        &mut self,
+        subject: &str,
+        count_max: usize,
+    ) -> Result<Option<Vec<i32>>, CommandError> {
+        let (registry, mut ids) = (self.registry().await?, Vec::new());
+        let path = format!("/subjects/{}/versions?deleted=true", segment(subject));
+        let versions = registry.call(Method::GET, &path, None).await?;
+        let versions: Vec<i32> = serde_json::from_value(versions).map_err(CommandError::failed)?;
+        if versions.len() > count_max {
+            return Ok(None);
+        }
+        for version in versions {
+            let path = version_path(subject, Some(version)) + "?deleted=true";
+            let found = registry.call(Method::GET, &path, None).await?;
+            ids.push(serde_json::from_value(found["id"].clone()).map_err(CommandError::failed)?);
+        }
+        Ok(Some(ids))
+    }
+
     /// Whether the user has named a registry.
     pub(in crate::commands) fn has_url(&self) -> bool {
         matches!(

@@ -12,7 +12,7 @@ use ottla_metadata::image::TopicImage;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::KeyIndex;
 use ottla_record_formats::filter::RecordColumns;
-use ottla_record_formats::{DataFormat, DecodedRecord, RecordFormats, RecordPart};
+use ottla_record_formats::{DataFormat, DecodedRecord, RecordFormats};
 
 use super::page::headings;
 use super::query::{format_in, readable_topic};
@@ -24,7 +24,7 @@ use crate::console::paths;
 use crate::console::text::counted;
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{options, problem, switch, warning};
-use crate::record_schemas::encode_text;
+use crate::record_schemas::key_encodings;
 
 const PAGE_RECORDS: u32 = 100;
 /// Further partitions with the key are only linked.
@@ -76,12 +76,13 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         visit.query.get("find").to_owned(),
     );
     let encode = move || {
-        encode_text(
-            rights_of(&admission),
-            (&name, RecordPart::Key),
-            formats.key,
-            &text,
-        )
+        let encodings = |format| key_encodings(rights_of(&admission), &name, format, &text);
+        let mut keys = encodings(formats.key)?;
+        if formats.key == DataFormat::Auto {
+            // It is no error if the topic has no schema that the text matches.
+            keys.extend(encodings(DataFormat::Schema).unwrap_or_default());
+        }
+        Ok::<_, String>(keys)
     };
     let key = visit
         .broker()
@@ -94,7 +95,7 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         after: visit.query.get("after").parse().ok().map(Offset),
         records_max: PAGE_RECORDS,
         timeout: WAIT,
-        ..KeyLookup::of(
+        ..KeyLookup::of_encodings(
             key.map_err(|why| PageError::invalid(format!("The key cannot be encoded: {why}")))?,
         )
     };
@@ -120,7 +121,7 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         let link = |after: Offset| {
             visit.link_with(&[("partition", &number), ("after", &after.to_string())])
         };
-        if page.records.is_empty() && !page.more {
+        if page.is_empty() {
             continue;
         } else if parts.len() >= SHOWN_PARTITIONS_MAX {
             parts.push(html! { p.buttons { a.button href=(link(Offset::NONE)) { "Show partition " (number) } } });
@@ -135,7 +136,7 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         @if parts.len() > 1 { (warning("The key is in several partitions, whose records have no order among each other.")) }
         @if count > 0 { (headings(&RecordColumns::default())) }
         @for part in parts { (part) }
-        p.summary role="status" { @if count == 0 { "No committed record has this key." } @else { (counted(count, "record")) "." } }
+        p.summary role="status" { @if count == 0 { "No committed record has this key." @if formats.key == DataFormat::Auto { " If the keys are numbers or other binary data, choose their type." } } @else { (counted(count, "record")) "." } }
     })
 }
 
