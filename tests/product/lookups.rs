@@ -438,6 +438,24 @@ fn versions() {
         ],
         [&json!("one"), &json!(0), &json!(true)]
     );
+
+    // A writer takes its expected offset from the first entry.
+    output(&at, "topic create e -p 8 -c ottla.expected.offsets=strict");
+    for doc in ["first", "second"] {
+        let schema = json!({"type": "record", "name": "Key", "doc": doc, "fields": [id]});
+        http.register("e-key", &json!({"schema": schema.to_string()}));
+    }
+    for id in 0..6 {
+        let path = format!("/topics/e/lookup?key=%7B%22id%22:{id}%7D&key_format=schema");
+        let before = http.get(&path)["partitions"].take();
+        assert_eq!(before.as_array().map(Vec::len), Some(1));
+        output(
+            &at,
+            &format!(r#"produce e --key-schema e-key --key {{"id":{id}}} --value v {registry}"#),
+        );
+        let after = http.get(&format!("{path}&partition={}", before[0]["partition"]));
+        assert_eq!(after["partitions"][0]["records"][0]["value"], "v");
+    }
 }
 
 fn before_expected_offsets() {
@@ -472,4 +490,6 @@ fn hanging_leader() {
     let other = cluster.brokers()[leader % 3].bootstrap();
     cluster.brokers()[leader - 1].pause();
     assert_eq!(output(&other, "get t k"), "one\n");
+    let hanging_first = format!("{},{other}", cluster.brokers()[leader - 1].bootstrap());
+    assert_eq!(output(&hanging_first, "get t k"), "one\n");
 }

@@ -1,8 +1,8 @@
 //! The schemas of this broker's registry that one user may read, for decoding and encoding records.
 
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key, subject_of};
-use ottla_client::consumer::KEY_ENCODINGS_MAX;
 use ottla_record_formats::encode::PartEncoder;
+use ottla_record_formats::key_encodings::{KEY_VERSIONS_MAX, KeyEncodingError, key_encodings};
 use ottla_record_formats::{
     DataFormat, DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource,
 };
@@ -55,34 +55,32 @@ pub(crate) fn encode_text(
     encoder.encode(text.as_bytes()).map(Vec::from)
 }
 
-/// Encodes a key that a user has typed. With the format `schema`, returns its encoding by each version of the topic's subject that it
-/// matches, the newest first, because records keep the version that they were written with. May block.
-pub(crate) fn key_encodings(
+/// Encodes a key that a user has typed. With the format `schema`, returns its [encodings](key_encodings) by all versions of the
+/// topic's subject. May block.
+pub(crate) fn encode_key(
     rights: SubjectRights<'_>,
     topic: &str,
     format: DataFormat,
     text: &str,
-) -> Result<Vec<Vec<u8>>, String> {
-    let latest = encode_text(rights, (topic, RecordPart::Key), format, text);
+) -> Result<Vec<Vec<u8>>, KeyEncodingError> {
     let image = rights.broker.metadata_cache.current();
     let subject = subject_of(image.registry(), topic, RecordPart::Key);
-    if format != DataFormat::Schema || !rights.shows(&subject) {
-        return latest.map(|it| vec![it]);
+    let mut versions = Vec::from_iter(image.registry().versions(&subject).rev());
+    if format != DataFormat::Schema || versions.is_empty() || !rights.shows(&subject) {
+        let key = encode_text(rights, (topic, RecordPart::Key), format, text);
+        return key.map(|it| vec![it]).map_err(KeyEncodingError::Mismatch);
+    } else if versions.len() > KEY_VERSIONS_MAX {
+        return Err(KeyEncodingError::TooMany);
     }
-    let ids = Vec::from_iter(image.registry().versions(&subject).rev().map(|it| it.id));
-    if ids.len() > KEY_ENCODINGS_MAX {
-        return Err(format!(
-            "the subject {topic}-key has more than {KEY_ENCODINGS_MAX} versions: give the key's bytes instead"
-        ));
-    }
-    let mut keys = Vec::new();
-    for id in ids {
-        let found = ReadableSchemas(rights).find(topic, RecordPart::Key, SchemaName::Id(id));
-        let encoder = PartEncoder::Schema(found.map_err(|it| it.to_string())?, None);
-        keys.extend(encoder.encode(text.as_bytes()).map(Vec::from));
-    }
-    if keys.is_empty() {
-        keys.push(latest?);
-    }
-    Ok(keys)
+    // The latest live version comes first.
+    versions.sort_by_key(|it| it.is_deleted);
+    let schemas = versions
+        .into_iter()
+        .map(|it| ReadableSchemas(rights).find(topic, RecordPart::Key, SchemaName::Id(it.id)));
+    let schemas = schemas.collect::<Result<Vec<_>, _>>();
+    key_encodings(
+        &schemas.map_err(|it| KeyEncodingError::Mismatch(it.to_string()))?,
+        None,
+        text,
+    )
 }

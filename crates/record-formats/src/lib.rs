@@ -15,6 +15,7 @@ pub mod filter;
 pub mod format;
 pub mod internal;
 pub mod json;
+pub mod key_encodings;
 pub mod schema_text;
 pub mod table;
 

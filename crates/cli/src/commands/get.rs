@@ -243,12 +243,22 @@ impl KeyReader<'_> {
         self.scan = Some(TransferProgress::start(false));
         let numbers = match args.place() {
             KeyPlace::Anywhere => Vec::from_iter((0..).take(partitions)),
+            place if self.lookup.has_offset() => {
+                vec![place.home_partition(&self.lookup.key, partitions)]
+            }
             place => place.home_partitions(&self.lookup, partitions),
         };
         if numbers.len() > 1 && self.lookup.has_offset() {
             return Err(failure(LookupError::Problem(
                 TopicPartition::new(&*args.topic, 0),
                 LookupProblem::NeedsPartition,
+            )));
+        }
+        let held = self.client.admin().held_partitions(&args.topic).await?;
+        if let Some(number) = held.iter().find(|it| numbers.contains(it)) {
+            return Err(CommandError::Failed(format!(
+                "topic {} is growing, so its partition {number} cannot be read yet: try again later, or look up the key with an index",
+                escaped(&args.topic)
             )));
         }
         for number in numbers {

@@ -2,8 +2,9 @@
 //!
 //! It has no task of its own: it runs in the caller's task. Clones share connections and metadata.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
@@ -18,6 +19,9 @@ use crate::connection::{BrokerConnection, ConnectionOptions, Dialer};
 use crate::error::{ClientError, ConnectionError};
 use crate::security::ConnectionSecurity;
 use crate::wire::Request;
+
+/// How long a bootstrap server has to respond before the next one is tried.
+const BOOTSTRAP_PATIENCE: Duration = Duration::from_secs(3);
 
 /// A handle to a cluster; clones share all state.
 #[derive(Clone)]
@@ -181,8 +185,28 @@ impl Client {
         is_final: fn(&R::Response) -> bool,
     ) -> Result<R::Response, ClientError> {
         let (mut failures, mut last) = (Vec::new(), None);
-        for address in self.candidates() {
-            let result = match self.pool.connection(&address).await {
+        let mut candidates = VecDeque::from(self.candidates());
+        // A bootstrap server that hangs goes to the end of the list, where the attempt continues.
+        let is_first_contact = self.view().brokers.is_empty() && candidates.len() > 1;
+        let mut impatient = if is_first_contact {
+            candidates.len()
+        } else {
+            0
+        };
+        while let Some(address) = candidates.pop_front() {
+            let connection = if impatient == 0 {
+                self.pool.connection(&address).await
+            } else {
+                impatient -= 1;
+                let Ok(connection) =
+                    tokio::time::timeout(BOOTSTRAP_PATIENCE, self.pool.connection(&address)).await
+                else {
+                    candidates.push_back(address);
+                    continue;
+                };
+                connection
+            };
+            let result = match connection {
                 Ok(connection) => connection.call_with(&build).await,
                 Err(error) => Err(error),
             };

@@ -31,13 +31,11 @@ const PARTITIONS_AT_ONCE: usize = 16;
 /// While a leader does not respond, another broker is asked this often whether it has been replaced.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const THROTTLE_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The most encodings of a key that callers should look up, because each costs a request for each partition.
-pub const KEY_ENCODINGS_MAX: usize = 32;
 
 #[derive(Clone, Debug)]
 pub struct KeyLookup {
     pub key: Bytes,
-    /// The same key, as other versions of its schema encode it. The records of all encodings are returned.
+    /// The same key, as other serializers or versions of its schema encode it. The records of all encodings are returned.
     pub other_encodings: Vec<Bytes>,
     /// Otherwise only the newest record is wanted.
     pub is_history: bool,
@@ -158,7 +156,7 @@ impl KeyPlace {
         BTreeSet::from_iter(homes).into_iter().collect()
     }
 
-    fn home_partition(self, key: &[u8], partitions: usize) -> i32 {
+    pub fn home_partition(self, key: &[u8], partitions: usize) -> i32 {
         let partitioner = match self {
             KeyPlace::Partition(number) => return number,
             KeyPlace::Partitioner(partitioner) => partitioner,
@@ -182,8 +180,8 @@ impl LookupError {
 impl Client {
     /// Returns the first page of each partition that can have the key, in the order of the partitions.
     ///
-    /// If the topic accepts the key in only one partition, that one comes first. The others follow only if they have records of
-    /// the key, from before the topic had that rule.
+    /// If a partitioner or the topic gives the first encoding of the key a partition, that one comes first, and an offset belongs to
+    /// it. Others follow only if they have records: of other encodings, or from before the topic had that rule.
     pub async fn look_up<'a>(
         &'a self,
         topic: &str,
@@ -209,21 +207,14 @@ impl Client {
             }
             count = report.partitions;
         };
-        let homes = place.home_partitions(lookup, count);
-        if lookup.has_offset() && homes.len() > 1 {
-            return Err(LookupError::Problem(
-                first.partition,
-                LookupProblem::NeedsPartition,
-            ));
-        }
-        let all = (0..).take(count);
-        let (listed, others) = if place != KeyPlace::Anywhere || lookup.has_offset() {
-            (homes, Vec::new())
-        } else if report.is_only_partition {
-            all.partition(|it| homes.contains(it))
-        } else {
-            (all.collect(), Vec::new())
+        let (all, home) = ((0..).take(count), first.partition.partition);
+        let (listed, mut others) = match place {
+            _ if lookup.has_offset() => (vec![home], Vec::new()),
+            KeyPlace::Anywhere if report.is_only_partition => (vec![home], all.collect()),
+            KeyPlace::Anywhere => (all.collect(), Vec::new()),
+            _ => (vec![home], place.home_partitions(lookup, count)),
         };
+        others.retain(|it| *it != home);
         let first = Some(first).filter(|_| lookup.other_encodings.is_empty());
         let numbers = listed.into_iter().map(|it| (it, true));
         let numbers = numbers.chain(others.into_iter().map(|it| (it, false)));

@@ -35,7 +35,7 @@ pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
 pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
-pub use lookup::{KEY_ENCODINGS_MAX, KeyLookup, KeyPlace, LookupError, Partitioner};
+pub use lookup::{KeyLookup, KeyPlace, LookupError, Partitioner};
 pub use lookup_page::LookupPage;
 pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

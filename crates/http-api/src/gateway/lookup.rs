@@ -20,7 +20,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::call::{GatewayCall, partition_of};
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
 use super::limits::{READ_WAIT_MAX, RENDERED_BYTES_MAX};
-use crate::record_schemas::{ReadableSchemas, key_encodings};
+use crate::record_schemas::{ReadableSchemas, encode_key};
 use crate::registry::shown;
 use crate::reply::response;
 
@@ -182,8 +182,12 @@ async fn keys_of(
     }
     let (caller, topic) = (Arc::clone(call), Arc::clone(&topic.name));
     let encode = move || {
-        key_encodings(caller.rights(), &topic, format, &text)
-            .map_err(|why| bad_request(format!("The key cannot be encoded: {}", shown(&why))))
+        encode_key(caller.rights(), &topic, format, &text).map_err(|why| {
+            bad_request(format!(
+                "The key cannot be encoded: {}",
+                shown(&why.to_string())
+            ))
+        })
     };
     call.service().convert(encode).await
 }

@@ -5,10 +5,10 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::consumer::KEY_ENCODINGS_MAX;
 use ottla_record_formats::encode::PartEncoder;
 use ottla_record_formats::envelope::{EnvelopePart, RecordEnvelope};
-use ottla_record_formats::{DataFormat, RecordPart, SchemaSource};
+use ottla_record_formats::key_encodings::{KEY_VERSIONS_MAX, key_encodings};
+use ottla_record_formats::{DataFormat, RecordPart, SchemaName, SchemaSource};
 use tokio::time::timeout;
 
 use crate::commands::schema::cache::SchemaCache;
@@ -59,14 +59,13 @@ pub(in crate::commands) struct KeyEncodingArgs {
     #[arg(long, value_name = "SCHEMA", conflicts_with = "key_format")]
     key_schema: Option<String>,
 
-    /// The Protobuf message type of the key [default: the first in the schema]
+    /// The Protobuf message type of the key [default: each that it matches]
     #[arg(long, value_name = "NAME")]
     key_message: Option<String>,
 }
 
 impl KeyEncodingArgs {
-    /// Returns the bytes that `ottla produce` would send. Unless a schema is named, it adds those of the subject's other versions,
-    /// because records keep the version that they were written with.
+    /// Returns the bytes that `ottla produce` would send, and then the other [encodings](key_encodings) of a key with a schema.
     pub(in crate::commands) async fn encodings(
         &self,
         topic: &str,
@@ -84,31 +83,31 @@ impl KeyEncodingArgs {
             .encoder(topic, RecordPart::Key, schemas)
             .await?
             .unwrap_or(PartEncoder::Format(DataFormat::Text));
-        let mut keys = Vec::new();
-        if matches!(encoder, PartEncoder::Schema(..)) && self.key_schema.is_none() {
+        let failed = |why: &str| CommandError::Failed(failure(RecordPart::Key, why));
+        let PartEncoder::Schema(found, message) = encoder else {
+            let encoded = encoder.encode(key.as_bytes()).map_err(|why| failed(&why))?;
+            return Ok(vec![encoded.into()]);
+        };
+        let mut versions = vec![found];
+        if self.key_schema.is_none() {
             let ids = schemas
-                .ids_of(&format!("{topic}-key"), KEY_ENCODINGS_MAX)
+                .ids_of(&format!("{topic}-key"), KEY_VERSIONS_MAX)
                 .await?;
             let ids = ids.ok_or_else(|| {
                 CommandError::Failed(format!(
-                    "the subject {topic}-key has more than {KEY_ENCODINGS_MAX} versions: choose one with --key-schema"
+                    "the subject {topic}-key has more than {KEY_VERSIONS_MAX} versions: choose one with --key-schema"
                 ))
             })?;
             for id in ids.into_iter().rev() {
-                let found = schemas.named(&id.to_string()).await?.ok_or_else(|| {
-                    CommandError::Failed(format!(
-                        "the registry no longer has schema {id}: try again"
-                    ))
-                })?;
-                let encoder = PartEncoder::Schema(found, self.key_message.clone());
-                keys.extend(encoder.encode(key.as_bytes()).map(Vec::from));
+                if SchemaName::Id(id) != versions[0].name {
+                    let found = schemas.named(&id.to_string()).await?;
+                    versions.push(
+                        found.ok_or_else(|| failed(&format!("schema {id} no longer exists")))?,
+                    );
+                }
             }
         }
-        if keys.is_empty() {
-            let encoded = encoder.encode(key.as_bytes()).map(Vec::from);
-            keys.push(encoded.map_err(|why| CommandError::Failed(failure(RecordPart::Key, &why)))?);
-        }
-        Ok(keys)
+        key_encodings(&versions, message.as_deref(), key).map_err(|why| failed(&why.to_string()))
     }
 }
 

@@ -12,6 +12,7 @@ use ottla_metadata::image::TopicImage;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::KeyIndex;
 use ottla_record_formats::filter::RecordColumns;
+use ottla_record_formats::key_encodings::KeyEncodingError;
 use ottla_record_formats::{DataFormat, DecodedRecord, RecordFormats};
 
 use super::page::headings;
@@ -24,7 +25,7 @@ use crate::console::paths;
 use crate::console::text::counted;
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{options, problem, switch, warning};
-use crate::record_schemas::key_encodings;
+use crate::record_schemas::encode_key;
 
 const PAGE_RECORDS: u32 = 100;
 /// Further partitions with the key are only linked.
@@ -76,13 +77,15 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         visit.query.get("find").to_owned(),
     );
     let encode = move || {
-        let encodings = |format| key_encodings(rights_of(&admission), &name, format, &text);
+        let encodings = |format| encode_key(rights_of(&admission), &name, format, &text);
         let mut keys = encodings(formats.key)?;
         if formats.key == DataFormat::Auto {
-            // It is no error if the topic has no schema that the text matches.
-            keys.extend(encodings(DataFormat::Schema).unwrap_or_default());
+            match encodings(DataFormat::Schema) {
+                Err(KeyEncodingError::Mismatch(_)) => {}
+                with_schema => keys.extend(with_schema?),
+            }
         }
-        Ok::<_, String>(keys)
+        Ok::<_, KeyEncodingError>(keys)
     };
     let key = visit
         .broker()
