@@ -33,6 +33,8 @@ mod corruption;
 mod direct;
 mod entry;
 mod forced;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod gaps;
 mod group_leaders;
 mod groups;

@@ -1,5 +1,6 @@
 //! Writes inputs to start from, made of Kafka's wire vectors and of sound batches: `seeds TARGET`, in `fuzz/`.
 
+mod archived;
 mod written;
 
 use std::io::Read as _;
@@ -23,6 +24,9 @@ fn main() -> std::io::Result<()> {
         "kerberos" => written::kerberos(),
         "http_inputs" => written::http_inputs(),
         "schemas" => written::schemas(),
+        "peer_messages" => archived::peer_messages()?,
+        "internal_records" => archived::internal_records()?,
+        "stored_files" => archived::stored_files()?,
         _ => return Err(std::io::Error::other("which target?")),
     };
     let directory = Path::new("corpus").join(target);

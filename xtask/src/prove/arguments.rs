@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use crate::releases::{LATEST_RELEASE, RELEASES};
 
-pub(crate) const FUZZ_TARGETS: [&str; 11] = [
+pub(crate) const FUZZ_TARGETS: [&str; 14] = [
     "frame_and_header",
     "request_body",
     "record_batch",
@@ -16,6 +16,9 @@ pub(crate) const FUZZ_TARGETS: [&str; 11] = [
     "kerberos",
     "http_inputs",
     "schemas",
+    "peer_messages",
+    "internal_records",
+    "stored_files",
 ];
 
 /// The faults that the chaos test can inject.
@@ -88,6 +91,18 @@ pub(super) enum LongTest {
         /// Inject no faults, and report memory, open files and latencies at the start and at the end
         #[arg(long)]
         steady: bool,
+        /// Give each broker a disk of 1 GiB and a memory limit of 512 MiB; this needs root and cgroup v1
+        #[arg(long)]
+        confined: bool,
+    },
+    /// Take every kind of state through random sequences of crashes, restores, failovers and other operations
+    Lifecycle {
+        /// How many sequences are run
+        #[arg(long, default_value_t = 5)]
+        sequences: u64,
+        /// Seed of the first sequence; a new one each time by default
+        #[arg(long)]
+        seed: Option<u64>,
     },
     /// Build an earlier release, and upgrade three of its brokers one by one under load: no acknowledged record may be lost
     Upgrade {

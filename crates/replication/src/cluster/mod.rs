@@ -29,6 +29,8 @@ mod delay_log;
 mod disk_monitor;
 mod elections;
 mod frame_repair;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod group_monitor;
 mod handle;
 mod heartbeat;

@@ -14,6 +14,8 @@
 
 mod bundle;
 mod follower;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod handover;
 mod leader;
 mod outbox;

@@ -9,6 +9,8 @@
 
 mod commit_delay;
 mod detached;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod network;
 mod retry;
 mod service;

@@ -27,6 +27,8 @@ mod discovery;
 mod endpoint;
 mod frame;
 mod frame_reader;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod gather;
 mod handshake;
 mod inbound;
