@@ -18,7 +18,7 @@ use crate::sim;
 pub(crate) const FILE: &str = "tests/campaign.tsv";
 const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
 /// Choose a new one for each release, and delete the file.
-const FIRST_SEED: u64 = 7_400_001;
+const FIRST_SEED: u64 = 10_300_001;
 /// The seeds run in batches, so that an interrupted campaign loses little.
 const SEEDS_PER_STEP: u64 = 100;
 /// Each kind of fault, with the minutes for which it runs. The scenario with all features has a step of its own.
@@ -136,6 +136,8 @@ fn steps() -> Vec<String> {
     let mut steps = vec![
         "prove shipped".to_owned(),
         format!("prove everything --minutes=20 --seed={FIRST_SEED}"),
+        format!("prove everything --confined --minutes=20 --seed={FIRST_SEED}"),
+        format!("prove lifecycle --sequences=10 --seed={FIRST_SEED}"),
     ];
     steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
     steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
@@ -159,7 +161,7 @@ fn steps() -> Vec<String> {
     steps.extend(FUZZ_TARGETS.map(|it| format!("prove fuzz --minutes=5 {it}")));
     steps.extend(["prove differential", "prove kubernetes", "ecosystem"].map(str::to_owned));
     steps.push(format!(
-        "prove everything --steady --minutes=60 --seed={FIRST_SEED}"
+        "prove everything --steady --minutes=120 --seed={FIRST_SEED}"
     ));
     steps
 }

@@ -44,7 +44,11 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             minutes,
             seed,
             steady,
-        } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady),
+            confined,
+        } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady, *confined),
+        LongTest::Lifecycle { sequences, seed } => {
+            lifecycle(*sequences, seed.unwrap_or_else(new_seed))
+        }
         LongTest::Upgrade { from, roll_back } => upgrade(from, *roll_back),
         LongTest::Shipped { filter } => shipped(filter.as_deref()),
         LongTest::Kubernetes => kubernetes(),
@@ -177,10 +181,11 @@ fn word_count(minutes: u32) -> CommandResult {
     })
 }
 
-fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
+fn everything(minutes: u64, seed: u64, is_steady: bool, is_confined: bool) -> CommandResult {
     let mut command = shell::command(shell::root().join("tests/long/everything/run"));
     command
         .args([format!("--minutes={minutes}"), format!("--seed={seed}")])
+        .args(is_confined.then_some("--confined"))
         .env("OTTLA_BIN", shell::broker_under_test()?);
     if is_steady {
         command.arg("--steady");
@@ -189,10 +194,23 @@ fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
         command.arg("--released").arg(released);
     }
     let what = format!(
-        "minutes={minutes} seed={seed}{}",
-        if is_steady { " steady" } else { "" }
+        "minutes={minutes} seed={seed}{}{}",
+        if is_steady { " steady" } else { "" },
+        if is_confined { " confined" } else { "" }
     );
     run_and_record("everything", &what, || shell::run(&mut command))
+}
+
+fn lifecycle(sequences: u64, first_seed: u64) -> CommandResult {
+    let mut command = cases_of_suites(&["lifecycle::state_survives_a_random_sequence"])?;
+    let what = format!("sequences={sequences} seed={first_seed}");
+    run_and_record("lifecycle", &what, || {
+        (0..sequences).try_for_each(|number| {
+            let seed = first_seed.wrapping_add(number);
+            println!("sequence {} of {sequences}, with seed {seed}", number + 1);
+            shell::run(command.env("LIFECYCLE_SEED", seed.to_string()))
+        })
+    })
 }
 
 fn kubernetes() -> CommandResult {

@@ -4,7 +4,9 @@ import os
 import subprocess
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
+import confinement
 from common import records
 from common.lab import QUICK_START, CannotRun, CheckFailed, Lab, free_port, kill, require, until
 
@@ -21,6 +23,7 @@ SETTINGS = [
     "remote.log.manager.task.interval.ms=1000",
     "log.retention.check.interval.ms=2000",
     "log.cleaner.backoff.ms=2000",
+    "ottla.http.authentication=none",
 ]
 
 
@@ -37,7 +40,7 @@ def create_keys(directory: Path) -> None:
 
 
 class Cluster:
-    def __init__(self, lab: Lab, name: str, size: int, program: str | None = None) -> None:
+    def __init__(self, lab: Lab, name: str, size: int, program: str | None = None, is_confined: bool = False) -> None:
         self.lab, self.name, self.directory = lab, name, lab.directory / name
         for folder in ["store", "lake"]:
             (self.directory / folder).mkdir(parents=True)
@@ -46,6 +49,11 @@ class Cluster:
         self.registry = f"http://127.0.0.1:{self.port + 10}"
         self.lake = f"file://{self.directory}/lake"
         self.programs = [program or lab.program] * size
+        self.launchers: list[list[str]] = [[] for _ in range(size)]
+        if is_confined:
+            for index in range(size):
+                confinement.mount_disk(lab.cleanup, self.directory / f"broker-{index + 1}")
+                self.launchers[index] = confinement.limit_memory(lab.cleanup, f"broker-{index + 1}")
         self.brokers = [self._spawn(it) for it in range(size)]
         for index in range(size):
             self.wait_for(index)
@@ -61,7 +69,7 @@ class Cluster:
         peers = ",".join(f"127.0.0.1:{self.port + 20 + it}" for it in range(len(self.programs)))
         command = [self.programs[index], "serve", "--config", str(config), "--data", str(config.with_suffix("")), "--join", peers]
         command += ["--http", f"127.0.0.1:{port + 10}", "--peer-listen", f"127.0.0.1:{port + 20}"]
-        return self.lab.start(command, log=config.with_suffix(".log"))
+        return self.lab.start([*self.launchers[index], *command], log=config.with_suffix(".log"))
 
     def start(self, index: int) -> None:
         self.brokers[index] = self._spawn(index)
@@ -88,6 +96,10 @@ class Cluster:
         if (status := self.brokers[index].poll()) is not None:
             log = (self.directory / f"broker-{index + 1}.log").read_text()
             raise CheckFailed(f"broker {index + 1} of {self.name} has ended by itself with status {status}:\n{log[-2000:]}")
+
+    def metrics(self, index: int) -> str:
+        with urlopen(f"http://127.0.0.1:{self.port + 10 + index}/metrics", timeout=60) as response:
+            return response.read().decode()
 
     def wait_until_in_sync(self) -> None:
         until("all replicas are in sync", lambda: self.attempt("cluster health") is not None, 180)

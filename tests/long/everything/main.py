@@ -22,7 +22,7 @@ WORKERS = 2
 
 def run(lab: Lab, options: argparse.Namespace) -> None:
     create_keys(lab.directory)
-    cluster, standby = Cluster(lab, "primary", 3, options.released), Cluster(lab, "standby", 1)
+    cluster, standby = Cluster(lab, "primary", 3, options.released, options.confined), Cluster(lab, "standby", 1)
     pipeline.create_source(cluster)
     shop, probe, workers = Shop(cluster, options.seed), Probe(cluster), [Worker(cluster) for _ in range(WORKERS)]
     faults.roll(cluster)
@@ -53,6 +53,8 @@ def run(lab: Lab, options: argparse.Namespace) -> None:
             running.kill(index)
     checks.check_restore(lab, backup, committed_before)
     checks.report_errors(lab)
+    if options.steady:
+        resources.check_memory(samples, began, seconds)
 
 
 def main() -> int:
@@ -61,6 +63,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()), help="the seed of the faults (default: a new one)")
     parser.add_argument("--released", metavar="PROGRAM", help="upgrade from this program (default: only restart each broker)")
     parser.add_argument("--steady", action="store_true", help="inject no faults, and report memory, open files and latencies")
+    parser.add_argument("--confined", action="store_true", help="give each broker a small disk and a memory limit; this needs root")
     options = parser.parse_args()
     say(f"The seed is {options.seed}.")
     try:
