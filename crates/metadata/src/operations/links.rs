@@ -230,8 +230,10 @@ pub(super) fn mirrored_id(image: &MetadataImage, configs: &Configs) -> Option<To
 mod tests {
     use super::*;
     use crate::image::ResourceType;
-    use crate::operations::KeyChange;
-    use crate::record::ConfigRecord;
+    use crate::machine::MetadataInput;
+    use crate::operations::{KeyChange, RegisterBroker};
+    use crate::record::{ConfigRecord, FUNCTIONS_LEVEL, TENANTS_LEVEL, TopicRecord};
+    use crate::testing::{cluster, registration, topic_id};
 
     fn configs(text: &str) -> Configs {
         text.split_whitespace()
@@ -277,6 +279,43 @@ mod tests {
                 .unwrap();
             settle_link(&with_link(), "dr", &change, (&configs(LINK), &mut next)).unwrap();
             assert_eq!(next.contains_key("sasl.password"), is_kept, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_job_that_writes_to_a_mirror_excludes_older_brokers_only_after_the_upgrade() {
+        for (record_level, expected) in [
+            (TENANTS_LEVEL, FUNCTIONS_LEVEL),
+            (JOB_OPTIONS_LEVEL, JOB_OPTIONS_LEVEL),
+        ] {
+            let mut harness = cluster(1);
+            harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
+                record_level,
+                ..registration(2)
+            }));
+            let mut image = harness.state().clone();
+            image.apply(&MetadataRecord::Topic(TopicRecord {
+                name: "out".into(),
+                topic_id: topic_id(1),
+            }));
+            let (topic, job) = (
+                (ResourceType::Topic, "out"),
+                (ResourceType::Group, "ottla.job.f"),
+            );
+            for ((kind, resource), name, value) in [
+                (topic, "ottla.mirror", "dr"),
+                (job, "ottla.function.topic", "in"),
+                (job, "ottla.function.to", "out"),
+            ] {
+                image.apply(&MetadataRecord::Config(ConfigRecord {
+                    resource_type: kind.code(),
+                    resource_name: resource.into(),
+                    name: name.into(),
+                    value: Some(value.into()),
+                }));
+            }
+            assert_eq!(image.link_holding_job(job.1), Some("dr"));
+            assert_eq!(image.record_level(), expected);
         }
     }
 
