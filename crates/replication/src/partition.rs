@@ -473,14 +473,17 @@ impl Partition {
     /// # Errors
     /// The disk fails, or the group has stopped.
     pub async fn purge(&self) -> Result<bool, RetentionError> {
-        let log = self.state.log.clone();
+        let (log, stable_end) = (self.state.log.clone(), self.stable_end());
         let boundary = blocking(move || {
             // What the log start allows is freed on a full disk too.
             let saved = log.save_remote_list();
             let applied = log.read_committed();
             let boundary = applied.map_or(Ok(None), |id| log.snapshot_for_purge(id.index))?;
-            if boundary.is_none() {
-                saved?;
+            match &boundary {
+                // Otherwise, lookups would fail until the key index has read these records back from the object store. That
+                // remains the remedy after an error, because a full disk must still be freed.
+                Some(it) => while let Ok(true) = log.cut_runs(it.next_offset.min(stable_end)) {},
+                None => saved?,
             }
             std::io::Result::Ok(boundary)
         })
