@@ -202,7 +202,7 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
         let signal = signals.next().await;
         tracing::info!(
             signal,
-            "Stopping; another signal stops the broker immediately"
+            "Stopping; another signal ends the wait for other replicas, or else stops the broker immediately"
         );
         tokio::select! {
             biased;

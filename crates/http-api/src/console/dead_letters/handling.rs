@@ -50,7 +50,7 @@ struct PendingNotices {
 
 pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
     let more = html! {
-        (field(&visit.query, "to", "Target topic", "original topic"))
+        (field(&visit.query, "to", "Target topic", "original or redrive topic"))
         (field(&visit.query, "trust", "Also trust dead letters from", "only consumed topics"))
         (field(&visit.query, "rate", "Records per second", "no limit"))
     };
