@@ -62,6 +62,7 @@ GET /topics
 POST /topics/web {"records": [{"key": "k", "value": "v"}]}
 POST /topics/web/partitions/0 {"records": [{"key": "k", "value": "v"}]}
 GET /topics/web
+GET /topics/web/lookup?key=%22k%22&history=true&after=0
 GET /topics/web/partitions
 GET /topics/web/partitions/0
 GET /topics/web/partitions/0/offsets
@@ -123,6 +124,7 @@ GET /ui/topics/seen
 GET /ui/topics/seen/groups
 GET /ui/topics/seen/settings
 GET /ui/topics/seen/messages
+GET /ui/topics/web/key?key=k
 GET /ui/topics/seen/export
 GET /ui/topics/seen/produce
 GET /ui/topics/seen/charts
@@ -144,11 +146,16 @@ GET /ui/dead-letters/queue/discard
 GET /ui/charts
 GET /ui/schemas
 GET /ui/schemas/seen-value
+GET /ui/schemas/seen-value/compare
+GET /ui/register-schema
 GET /ui/users
+GET /ui/quotas
 GET /ui/acls
 GET /ui/roles
 GET /ui/actions/create-topic
 GET /ui/actions/add-partitions/seen
+GET /ui/actions/grow-topic/seen
+GET /ui/actions/delete-records/seen
 GET /ui/actions/delete-topic/seen
 GET /ui/actions/change-setting/seen?kind=topic&setting=retention.ms
 GET /ui/actions/reset-offsets/web

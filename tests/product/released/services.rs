@@ -63,7 +63,7 @@ pub(crate) fn collect(offers: &mut Features) {
     let directory = directory.path();
     let broker = start(directory);
     run(&broker, "topic create seen").succeed();
-    run(&broker, "topic create web").succeed();
+    run(&broker, "topic create web --config ottla.key.index=history").succeed();
     let produce = run(&broker, "produce seen --key-separator :");
     produce.stdin("k:v\nk:w\n").succeed();
     let _source = jobs::collect(&broker, offers);
