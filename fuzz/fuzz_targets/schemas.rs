@@ -1,4 +1,7 @@
-//! Schemas and records. The first byte chooses the language. Zero bytes separate two schemas and a record.
+//! Schemas and records. The first byte chooses the language and the operation. A zero byte separates the schema from the
+//! operation's input, which is a second schema or a record.
+//!
+//! Each run does one operation, because reading a Protobuf schema takes a hundred times as long as reading an Avro schema.
 
 #![no_main]
 
@@ -15,32 +18,14 @@ fn parse(language: SchemaType, text: &[u8]) -> Option<Schema> {
         .ok()
 }
 
-fuzz_target!(|input: &[u8]| {
-    let Some((choice, rest)) = input.split_first() else {
-        return;
-    };
-    let language =
-        [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf][usize::from(choice % 3)];
-    let mut parts = rest.splitn(3, |byte| *byte == 0);
-    let [first, second, record] = [(); 3].map(|()| parts.next().unwrap_or_default());
-    let Some(schema) = parse(language, first) else {
-        return;
-    };
-    // The registry stores these texts, and has to read them again.
-    for text in [schema.text(), schema.normalized_text()] {
-        if let Err(why) = Schema::parse_stored(language, &text, &[]) {
-            panic!("{why}: {text}");
-        }
+/// The registry stores these texts, and has to read them again.
+fn read_again(language: SchemaType, text: &str) {
+    if let Err(why) = Schema::parse_stored(language, text, &[]) {
+        panic!("{why}: {text}");
     }
-    for format in ["resolved", "serialized"] {
-        let _ = schema.formatted_text(format);
-    }
-    if let Some(other) = parse(language, second) {
-        let _ = (
-            schema.incompatibilities(&other),
-            other.incompatibilities(&schema),
-        );
-    }
+}
+
+fn convert(schema: &Schema, record: &[u8]) {
     if let Err(why) = schema.check(record) {
         assert!(why.0.len() < MESSAGE_BYTES_MAX);
     }
@@ -49,5 +34,30 @@ fuzz_target!(|input: &[u8]| {
     }
     if let Ok(json) = str::from_utf8(record) {
         let _ = schema.encode(json, CONVERTED_BYTES_MAX);
+    }
+}
+
+fuzz_target!(|input: &[u8]| {
+    let Some((choice, rest)) = input.split_first() else {
+        return;
+    };
+    let language =
+        [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf][usize::from(choice % 3)];
+    let mut parts = rest.splitn(2, |byte| *byte == 0);
+    let [first, second] = [(); 2].map(|()| parts.next().unwrap_or_default());
+    let Some(schema) = parse(language, first) else {
+        return;
+    };
+    match choice / 3 % 5 {
+        0 => read_again(language, &schema.text()),
+        1 => read_again(language, &schema.normalized_text()),
+        2 => drop(["resolved", "serialized"].map(|it| schema.formatted_text(it))),
+        3 => {
+            if let Some(other) = parse(language, second) {
+                let _ = schema.incompatibilities(&other);
+                let _ = other.incompatibilities(&schema);
+            }
+        }
+        _ => convert(&schema, second),
     }
 });

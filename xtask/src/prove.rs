@@ -342,6 +342,8 @@ fn fuzz(target: &str, minutes: u64) -> CommandResult {
             "-max_len=65536",
             "-rss_limit_mb=1024",
             "-malloc_limit_mb=256",
+            // Otherwise, a few slow inputs take nearly all the time.
+            "-entropic_scale_per_exec_time=1",
         ])
         .env_remove("RUSTUP_TOOLCHAIN")
         .env_remove("CARGO");

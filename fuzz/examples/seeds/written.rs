@@ -79,16 +79,12 @@ pub fn http_inputs() -> Vec<Vec<u8>> {
 }
 
 pub fn schemas() -> Vec<Vec<u8>> {
-    let seed = |choice: u8, schema: &str, record: &[u8]| {
-        [
-            &[choice],
-            schema.as_bytes(),
-            &[0],
-            schema.as_bytes(),
-            &[0],
-            record,
-        ]
-        .concat()
+    // One seed for each operation of the target.
+    let seed = |language: u8, schema: &str, record: &[u8]| {
+        let inputs = [b"", b"", b"", schema.as_bytes(), record];
+        let choices = (language..).step_by(3);
+        let seeds = inputs.into_iter().zip(choices);
+        Vec::from_iter(seeds.map(|(input, it)| [&[it], schema.as_bytes(), &[0], input].concat()))
     };
     let avro = include_str!("../../../crates/schema/tests/avro_java.jsonl").lines();
     let avro = avro.filter_map(|line| {
@@ -116,7 +112,7 @@ pub fn schemas() -> Vec<Vec<u8>> {
     ] {
         seeds.extend(PROTOBUF_SCHEMAS.map(|schema| seed(2, schema, record)));
     }
-    seeds
+    seeds.concat()
 }
 
 const JSON_SCHEMAS: [&str; 3] = [
