@@ -18,7 +18,7 @@ use crate::sim;
 pub(crate) const FILE: &str = "tests/campaign.tsv";
 const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
 /// Choose a new one for each release, and delete the file.
-const FIRST_SEED: u64 = 7_400_001;
+const FIRST_SEED: u64 = 10_300_001;
 /// The seeds run in batches, so that an interrupted campaign loses little.
 const SEEDS_PER_STEP: u64 = 100;
 /// Each kind of fault, with the minutes for which it runs. The scenario with all features has a step of its own.
