@@ -110,6 +110,11 @@ impl PartitionCopy {
         Some(self.mark.batch_epoch).filter(|it| *it != LeaderEpoch::UNKNOWN)
     }
 
+    /// Whether the last batch was copied in a later epoch than the source's leader has now.
+    pub(crate) fn is_ahead_of_source(&self) -> bool {
+        !has_own_records(&self.mark) && self.source_epoch < self.mark.batch_epoch
+    }
+
     /// The end of the log if its records were not copied from the source.
     pub(crate) fn end_of_own_records(&self) -> Option<Offset> {
         has_own_records(&self.mark).then_some(self.end)
@@ -148,6 +153,7 @@ impl PartitionCopy {
             Continuation::AwaitPromotion => self.fail(&LinkError::OwnRecords),
             Continuation::AwaitEpoch => self.fail(&LinkError::UnknownEpoch),
             Continuation::Stop(phase) => {
+                tracing::debug!(partition = %self.partition.log().name(), ?source, has_rejected_end, mark = ?self.mark, "A mirror cannot continue");
                 let why = self.stop(phase);
                 self.fail(&why);
             }

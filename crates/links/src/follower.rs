@@ -10,7 +10,7 @@ use futures::future::join_all;
 use ottla_broker_state::partitions::PartitionId;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::extensions::links::LinkSettings;
-use ottla_protocol::{ErrorCode, NodeId, Offset, TopicId};
+use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -195,6 +195,13 @@ async fn check_all(
         .admin()
         .list_offsets(asked, IsolationLevel::ReadUncommitted)
         .await;
+    // A source that is behind our epoch has lost records, unless a former leader has answered. Only the current one returns the end.
+    let behind = copies.iter().filter(|it| it.is_ahead_of_source());
+    let behind = behind.map(|it| (it.source.clone(), OffsetSpec::Latest));
+    let mut confirmed = client
+        .admin()
+        .list_offsets(behind.collect(), IsolationLevel::ReadUncommitted)
+        .await;
     // The epochs cannot tell if each side has been promoted since they last agreed.
     let own = copies
         .iter()
@@ -224,8 +231,12 @@ async fn check_all(
             let start = start
                 .filter(|it| *it >= Offset::ZERO)
                 .ok_or(LinkError::NoFirstOffset)?;
+            let confirmed = confirmed.remove(&copy.source).transpose();
+            let confirmed = confirmed.map_err(cannot_read)?.map(|it| it.leader_epoch);
             Ok::<_, LinkError>(SourceFacts {
-                leader_epoch: copy.source_epoch,
+                leader_epoch: confirmed
+                    .unwrap_or(LeaderEpoch::UNKNOWN)
+                    .max(copy.source_epoch),
                 start,
                 epoch_end,
                 has_rejected_end: false,
