@@ -121,6 +121,10 @@ impl LogStore {
         Ok(LogEntry::new(id, Payload::Unreadable))
     }
 
+    fn is_elected(&self) -> bool {
+        self.0.leadership.current().leader == Some(self.0.me)
+    }
+
     fn clamp(&self, range: &impl RangeBounds<u64>) -> Range<LogIndex> {
         let start = match range.start_bound() {
             Bound::Included(index) => *index,
@@ -276,9 +280,15 @@ impl RaftLogReader<TypeConfig> for LogStore {
             // This must not wait for a repair. openraft never cancels the read, and once its stream is closed,
             // the next purge and everything after it wait for the read. The client sends a heartbeat in place
             // of the placeholder, and openraft then reads again.
-            Some(Err(_)) | None => match self.0.log_failures.try_read(read).await? {
-                Some(frames) => frames,
-                None => return Ok(vec![self.unreadable_entry(start)?]),
+            Some(Err(_)) | None => match self.0.log_failures.try_read(read).await {
+                Ok(Some(frames)) => frames,
+                Ok(None) => return Ok(vec![self.unreadable_entry(start)?]),
+                // openraft lets a former leader truncate its log before the reads for its followers have ended. It
+                // discards their results, but an error would stop the group.
+                Err(error) if error.kind() == io::ErrorKind::InvalidInput && !self.is_elected() => {
+                    Vec::new()
+                }
+                Err(error) => return Err(error),
             },
         };
         let mut entries = Vec::new();

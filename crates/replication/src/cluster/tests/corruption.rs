@@ -120,6 +120,20 @@ async fn a_read_for_a_follower_does_not_wait_for_a_repair() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_leader_fails_if_a_read_for_a_follower_finds_no_entry() {
+    let harness = ClusterHarness::start(1).await;
+    let leader = harness.leader(1).await;
+    for replica in ALL {
+        let mut store = LogStore(Arc::clone(&harness.nodes[&replica].partitions[&1].state));
+        let read = store.limited_get_log_entries(1000, 1001).await;
+        assert_eq!(
+            read.ok().map(|it| it.len()),
+            (replica != leader).then_some(0)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_sends_corrupt_entries_once_they_are_repaired() {
     let mut harness = ClusterHarness::start(1).await;
     let leader = harness.leader(1).await;
