@@ -12,7 +12,7 @@ use std::time::Duration;
 use ottla_metadata::image::MetadataImage;
 use ottla_platform::clock::Clock;
 use ottla_platform::memory::MemoryAccount;
-use ottla_protocol::ErrorCode;
+use ottla_protocol::{ErrorCode, LeaderEpoch};
 use ottla_replication::Partition;
 use ottla_statemachine::RunnerLimits;
 use parking_lot::{Mutex, RwLock};
@@ -126,6 +126,12 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
                 .map_err(|ShardUnavailable| ErrorCode::NotCoordinator)?;
             Ok(of(reply).expect("an input is answered by the reply of its name"))
         }
+    }
+
+    /// The epoch in which this broker's machine is responsible for a key, if it is.
+    pub fn leading_epoch(&self, key: &str) -> Option<LeaderEpoch> {
+        let shard = self.partition_of(key).and_then(|id| self.shard(id));
+        shard.ok()?.partition.leading_epoch()
     }
 
     /// The partition that a key belongs to.

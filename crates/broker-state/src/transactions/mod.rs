@@ -24,7 +24,7 @@ pub use coordinator::{
 };
 pub use marker_sender::TransactionMarkerSender;
 pub use markers::{MarkerPartition, TransactionMarkers, write_markers};
-pub use producer_connections::ProducerConnections;
+pub use producer_connections::{ProducerConnections, RequestArrival};
 pub use rpc::{PartitionCodes, TransactionService};
 pub use shards::{TransactionShards, start};
 pub use verification::TransactionVerifier;

@@ -12,6 +12,8 @@ use ottla_protocol::{ErrorCode, ProducerEpoch};
 use ottla_transactions::machine::TransactionInput;
 use ottla_transactions::operations::{InitProducerId, ProducerIdAndEpoch};
 
+use crate::handlers::transactions::request_producer::RequestProducer;
+
 /// Values for "no producer id" and "no epoch".
 const NONE: i64 = -1;
 const NO_EPOCH: i16 = -1;
@@ -106,7 +108,8 @@ fn transactional(
         epoch: ProducerEpoch(request.producer_epoch),
     };
     let broker = Arc::clone(call.broker);
-    let (id, own_id) = (transactional_id.clone(), transactional_id.clone());
+    let id = transactional_id.clone();
+    let requester = RequestProducer::of(call, &id);
     let decided =
         submit_with_producer_id(call.broker, transactional_id, move |fresh_producer_id| {
             TransactionInput::InitProducerId(InitProducerId {
@@ -117,14 +120,10 @@ fn transactional(
                 server_version: transaction_version(&broker),
             })
         });
-    let (broker, peer) = (Arc::clone(call.broker), Arc::clone(call.peer));
     access.later(async move {
         match decided.await {
             Ok(producer) => {
-                broker
-                    .transactions
-                    .producer_connections
-                    .register(&own_id, peer.connection_id);
+                requester.register();
                 granted(producer)
             }
             Err(ErrorCode::ProducerFenced) if version < FIRST_WITH_FENCED => {

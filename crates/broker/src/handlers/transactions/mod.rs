@@ -6,7 +6,7 @@ pub mod add_partitions;
 pub mod describe;
 pub mod end;
 pub mod list;
-mod request_producer;
+pub(super) mod request_producer;
 pub mod write_markers;
 
 #[cfg(test)]

@@ -3,22 +3,27 @@
 use std::sync::Arc;
 
 use ottla_broker_state::context::{BrokerContext, RequestContext};
-use ottla_network::server::{ClientPeer, ResponseAction};
+use ottla_broker_state::transactions::RequestArrival;
+use ottla_network::server::ResponseAction;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::response::Response;
 
 /// The producer of a request, where the client uses one epoch for all transactions.
-pub(super) struct RequestProducer {
+pub(crate) struct RequestProducer {
     broker: Arc<BrokerContext>,
-    peer: Arc<ClientPeer>,
+    arrival: RequestArrival,
     transactional_id: String,
 }
 
 impl RequestProducer {
-    pub(super) fn of(call: RequestContext<'_>, transactional_id: &str) -> RequestProducer {
+    pub(crate) fn of(call: RequestContext<'_>, transactional_id: &str) -> RequestProducer {
+        let coordinators = &call.broker.transactions.coordinators;
         RequestProducer {
             broker: Arc::clone(call.broker),
-            peer: Arc::clone(call.peer),
+            arrival: RequestArrival {
+                connection: call.peer.connection_id,
+                coordinator_epoch: coordinators.leading_epoch(transactional_id),
+            },
             transactional_id: transactional_id.to_owned(),
         }
     }
@@ -27,16 +32,22 @@ impl RequestProducer {
         &self.broker
     }
 
-    /// Whether the producer has to retry: it has used a newer connection, and may have abandoned this one.
+    /// Whether the producer has to retry, because it may have abandoned this connection.
     pub(super) fn is_stale(&self) -> bool {
         let connections = &self.broker.transactions.producer_connections;
-        connections.is_stale(&self.transactional_id, self.peer.connection_id)
+        connections.is_stale(&self.transactional_id, self.arrival)
+    }
+
+    /// Notes that the producer was initialized on this connection.
+    pub(crate) fn register(&self) {
+        let connections = &self.broker.transactions.producer_connections;
+        connections.register(&self.transactional_id, self.arrival);
     }
 
     /// Creates the response, given its error code.
     pub(super) fn respond(&self, code: ErrorCode, response: impl Into<Response>) -> ResponseAction {
         let connections = &self.broker.transactions.producer_connections;
-        connections.record_response(&self.transactional_id, self.peer.connection_id, code);
+        connections.record_response(&self.transactional_id, self.arrival, code);
         ResponseAction::Send(response.into())
     }
 }
