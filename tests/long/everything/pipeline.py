@@ -66,7 +66,7 @@ def create_jobs(cluster: Cluster, standby: Cluster) -> None:
     """The tenant takes over the existing names, and its admin creates the jobs."""
     cluster.ottla("user create ann --password-file -", text=PASSWORD)
     cluster.ottla("tenant create acme --admin User:ann --storage 100G --partitions 100 --produce-rate 20M --consume-rate 50M --yes")
-    cluster.ottla(f"topic create {LATER} -p 3 -r 3 --config ottla.forward.to={DUE} --config segment.ms=10000", user="ann")
+    cluster.ottla(f"topic create {LATER} -p 3 -r 3 --config ottla.forward.to={DUE} --config segment.ms=10000 --config retention.ms=300000", user="ann")
     cluster.ottla(f"function create {FUNCTION} --topic {ORDERS} --to {LATER} --from earliest --dead-letters {FAILED} --jq", PROGRAM, user="ann")
     cluster.ottla(f"capture create {CAPTURE} --topic {DUE} --every 5s --writers 2", user="ann")
     source = f"--source {cluster.bootstrap} --source-config {cluster.client_config()} --source-registry {cluster.registry}"

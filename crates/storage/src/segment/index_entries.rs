@@ -138,6 +138,7 @@ impl<E: FixedSizeEntry> IndexEntries<E> {
         let bytes = self.pending_bytes(self.pending.len());
         let position = *self.in_file.get_or_insert(0) as usize * E::LEN;
         self.mark_written(self.pending.len());
+        self.pending.shrink_to_fit();
         (position, bytes)
     }
 

@@ -122,6 +122,13 @@ impl SparseIndexes {
         self.offsets.len() >= room(8) || self.times.len() + 1 >= room(12)
     }
 
+    /// Frees the room for further entries, which a closed segment does not need.
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.offsets.pending.shrink_to_fit();
+        self.times.pending.shrink_to_fit();
+        self.raft.pending.shrink_to_fit();
+    }
+
     /// Number of entries in memory.
     pub(crate) fn pending_count(&self) -> usize {
         self.offsets.pending.len() + self.times.pending.len() + self.raft.pending.len()

@@ -294,6 +294,28 @@ mod tests {
     }
 
     #[test]
+    fn a_closed_segment_keeps_no_memory_for_index_entries() {
+        let (dir, log) = log(FlushPolicy::Async);
+        log.set_config(LogConfig {
+            segment_bytes: 1_000,
+            index_interval_bytes: 0,
+            ..LogConfig::default()
+        });
+        while log.shared.inner.lock().segments.len() < 2 {
+            write(&log);
+            dir.run_pending();
+        }
+        let indexes = &log.shared.inner.lock().segments[0].indexes;
+        assert!(indexes.offsets.len() > 0);
+        assert_eq!(
+            indexes.offsets.pending.capacity()
+                + indexes.times.pending.capacity()
+                + indexes.raft.pending.capacity(),
+            0
+        );
+    }
+
+    #[test]
     fn a_membership_is_synced_before_it_is_acknowledged() {
         let (dir, log) = log(FlushPolicy::Async);
         let first = crate::LogId {

@@ -319,6 +319,9 @@ fn mark_written(inner: &mut LogInner, step: &WriteStep) {
                 *in_file += index.counts[3];
             }
         }
-        WriteStep::Roll(roll) => segment.aborted = AbortedIndex::closed(roll.has_aborted),
+        WriteStep::Roll(roll) => {
+            segment.aborted = AbortedIndex::closed(roll.has_aborted);
+            segment.indexes.shrink_to_fit();
+        }
     }
 }
