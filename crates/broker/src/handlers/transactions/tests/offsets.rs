@@ -149,6 +149,10 @@ async fn offsets_of_an_open_transaction_survive_a_restart() {
             fetch(&mut client, true).await,
             ("UNSTABLE_OFFSET_COMMIT", -1)
         );
+        if level == ClientLevel::One {
+            // The new coordinator cannot tell this request from a delayed one.
+            assert_eq!(writer.end(true).await, "CONCURRENT_TRANSACTIONS");
+        }
         assert_eq!(writer.end(true).await, "NONE", "{level:?}");
         assert_eq!(fetch_stable(&mut client).await, ("NONE", 5));
     }
