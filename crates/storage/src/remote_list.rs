@@ -129,6 +129,8 @@ impl RemoteList {
                     .end_offset()
                     .is_none_or(|end| end == segment.object.base_offset)
                 {
+                    // Snapshots keep copies of the list, so spare room would be wasted several times.
+                    self.segments.reserve_exact(1);
                     self.segments.push(segment);
                 }
             }
