@@ -195,7 +195,8 @@ async fn check_all(
         .admin()
         .list_offsets(asked, IsolationLevel::ReadUncommitted)
         .await;
-    // A source that is behind our epoch has lost records, unless a former leader has answered. Only the current one returns the end.
+    // If the source's epoch is lower than ours, either the source has lost records, or a former leader has answered. Only
+    // the current leader returns the latest offset, and that response has its epoch.
     let behind = copies.iter().filter(|it| it.is_ahead_of_source());
     let behind = behind.map(|it| (it.source.clone(), OffsetSpec::Latest));
     let mut confirmed = client
