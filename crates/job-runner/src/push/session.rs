@@ -203,6 +203,7 @@ impl<'a> PushSession<'a> {
             }
             let (room, is_idle) = self.state.change(|it| (it.room(), it.keys().len() == 0));
             if room > 0 && stopped_at.is_none() {
+                let asked_at = Instant::now();
                 if acquired.is_empty() {
                     // A fetch that waits would delay the acknowledgements behind it.
                     let waits = is_idle && self.answers.lock().is_empty();
@@ -226,7 +227,9 @@ impl<'a> PushSession<'a> {
                 if !acquired.is_empty() {
                     acquired = acquired[self.admit(Arc::clone(&acquired)).await?..].into();
                     continue;
-                } else if is_idle {
+                }
+                // The fetch has usually waited already, but a broker that is shutting down responds at once.
+                if is_idle && asked_at.elapsed() >= POLL_INTERVAL {
                     continue;
                 }
             }
