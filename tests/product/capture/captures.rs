@@ -308,7 +308,10 @@ fn waiting() {
     broker.run("job resume c --from table --yes");
     assert_eq!(lake.column(&broker, "value"), ["1", "3"]);
 
+    // A running writer would create the version hint again while the other files are being removed.
+    broker.run("job pause c");
     fs::remove_dir_all(lake.path("")).unwrap();
+    broker.run("job resume c");
     broker.feed("4");
     broker.expect_job("c", "the table has been dropped");
     broker.run("job resume c --from earliest --yes");
