@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use clap::Args;
 
+use crate::docker::{BuildProfile, build_static};
 use crate::prove::FUZZ_TARGETS;
 use crate::releases::{LATEST_RELEASE, RELEASES};
 use crate::results::{append_line, commit, verdict};
@@ -106,7 +107,6 @@ fn run_step(step: &str) -> CommandResult<bool> {
         .and_then(|()| File::create(&log))
         .map_err(failed)?;
     println!("  its output is in {}", log.display());
-    let (commit, began) = (commit()?, Instant::now());
     // A step can build this program again, so its own path may be gone.
     let mut command = shell::cargo();
     command
@@ -114,6 +114,11 @@ fn run_step(step: &str) -> CommandResult<bool> {
         .args(step.split(' '))
         .stderr(output.try_clone().map_err(failed)?)
         .stdout(output);
+    let starts_brokers = !step.starts_with("sim") && !step.starts_with("prove fuzz");
+    if starts_brokers && shell::given_program()?.is_none() {
+        command.env("OTTLA_BIN", build_static(BuildProfile::Release)?);
+    }
+    let (commit, began) = (commit()?, Instant::now());
     let is_good = command.status().map_err(failed)?.success();
     let minutes = began.elapsed().as_secs_f64() / 60.0;
     append_line(
@@ -141,7 +146,7 @@ fn steps() -> Vec<String> {
     ];
     steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
     steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
-    // Two steps of each kind, and two of ordinary runs with debug assertions, make 3,000 seeds.
+    // Two steps of each kind, and two of ordinary runs with debug assertions, make 3,400 seeds.
     let workloads = sim::workloads()
         .into_iter()
         .rev()

@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use engine::DockerEngine;
-pub(crate) use program::{BuildProfile, build_static, build_static_for_arm, has_arm_toolchain};
+pub(crate) use program::{
+    BuildProfile, build_static, build_static_for_arm, build_with_fail_points, has_arm_toolchain,
+};
 
 use crate::shell::{self, CommandResult};
 

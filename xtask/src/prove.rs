@@ -6,19 +6,22 @@
 
 mod arguments;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use arguments::{BulkArgs, LongTest};
 pub(crate) use arguments::{FUZZ_TARGETS, ProveArgs};
 
-use crate::docker::{BuildProfile, build_static};
+use crate::docker::{BuildProfile, build_static, build_with_fail_points};
 use crate::releases::{self, LATEST_RELEASE};
 use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
 
 /// Selects the suites. With `--workspace`, they reuse the build of `cargo test`.
 const SUITES: [&str; 3] = ["--workspace", "--test", "suites"];
+/// The other faults can be injected into the program of a release.
+const NEMESES_WITH_FAIL_POINTS: [&str; 5] =
+    ["power-cut", "slow-disk", "failing-disk", "clock", "mixed"];
 
 /// Builds what is needed for release, runs the test and records the result.
 pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
@@ -102,26 +105,18 @@ fn crash(test: &str, tests: &str, rounds: u32, seed: u64) -> CommandResult {
 }
 
 fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
-    let mut command = cases_of(&SUITES, &build_with_fail_points()?, &["chaos::"])?;
+    let program = if NEMESES_WITH_FAIL_POINTS.contains(&nemesis) {
+        build_with_fail_points()?
+    } else {
+        shell::broker_under_test()?
+    };
+    let mut command = cases_of(&SUITES, &program, &["chaos::"])?;
     command
         .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_NEMESIS", nemesis)
         .env("OTTLA_CHAOS_SEED", seed.to_string());
     let what = format!("nemesis={nemesis} minutes={minutes} seed={seed}");
     run_and_record("chaos", &what, || shell::run(&mut command))
-}
-
-/// The program with fail points, in a directory of its own, so that it is never taken for the normal
-/// one.
-fn build_with_fail_points() -> CommandResult<PathBuf> {
-    let directory = shell::build_directory().join("faults");
-    let mut build = shell::cargo();
-    build
-        .args(["build", "--release", "--package", "ottla-cli"])
-        .args(["--features", "faults", "--target-dir"])
-        .arg(&directory);
-    shell::run(&mut build)?;
-    Ok(directory.join("release").join("ottla"))
 }
 
 fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {

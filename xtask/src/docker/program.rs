@@ -36,6 +36,28 @@ impl BuildProfile {
 
 /// Builds the program, prints its size, and fails if it is too large.
 pub(crate) fn build_static(profile: BuildProfile) -> CommandResult<PathBuf> {
+    build_for(&host_target()?, profile, &[], shell::cargo())
+}
+
+/// Builds the program of a release with fail points, and moves it to a directory of its own, so that it is never taken for the
+/// normal one. The two builds share their libraries.
+pub(crate) fn build_with_fail_points() -> CommandResult<PathBuf> {
+    let options = ["--features", "faults"];
+    let built = build_for(
+        &host_target()?,
+        BuildProfile::Release,
+        &options,
+        shell::cargo(),
+    )?;
+    let directory = shell::build_directory().join("faults");
+    shell::clear_directory(&directory)?;
+    let program = directory.join("ottla");
+    std::fs::rename(built, &program)
+        .map_err(|error| format!("cannot keep {}: {error}", program.display()))?;
+    Ok(program)
+}
+
+fn host_target() -> CommandResult<String> {
     let target = shell::output_of(shell::command("rustc").args(["--print", "host-tuple"]))?;
     let target = target.trim();
     if !target.ends_with("-linux-gnu") {
@@ -44,7 +66,7 @@ pub(crate) fn build_static(profile: BuildProfile) -> CommandResult<PathBuf> {
              `docker build --file docker/Dockerfile .` makes one in a container"
         ));
     }
-    build_for(target, profile, shell::cargo())
+    Ok(target.to_owned())
 }
 
 /// The error says what is missing to build for aarch64 on another architecture.
@@ -76,16 +98,22 @@ pub(crate) fn build_static_for_arm(profile: BuildProfile) -> CommandResult<PathB
         "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER",
         ARM_COMPILER,
     );
-    build_for(ARM_TARGET, profile, build)
+    build_for(ARM_TARGET, profile, &[], build)
 }
 
-fn build_for(target: &str, profile: BuildProfile, mut build: Command) -> CommandResult<PathBuf> {
+fn build_for(
+    target: &str,
+    profile: BuildProfile,
+    options: &[&str],
+    mut build: Command,
+) -> CommandResult<PathBuf> {
     // With --target, the flags apply only to the program: macros, which the compiler loads, cannot
     // be static.
     build
         .args(["build", "--package", "ottla-cli", "--target", target])
         .arg("--no-default-features")
         .args(profile.options())
+        .args(options)
         // The variable replaces the flags in .cargo/config.toml, which explains the second one.
         .env(
             "RUSTFLAGS",

@@ -9,6 +9,8 @@ use crate::shell::{self, CommandResult};
 
 /// The number of processes at a time.
 const PROCESSES: usize = 2;
+/// A task that never waits stops simulated time, so its run would never end. This limit ends it with SIGXCPU.
+const CPU_SECONDS_MAX: u64 = 900;
 /// What a run with a share group counts.
 const QUEUE_WORDS: [&str; 7] = [
     "elections,",
@@ -124,7 +126,12 @@ pub(super) fn side_by_side(first: u64, seeds: u64, work: impl Fn(u64) -> bool + 
 
 /// The output of the run, whether it succeeded or not.
 pub(super) fn run_one(program: &Path, seed: u64, more: &[&str]) -> Result<String, String> {
-    let output = Command::new(program)
+    let output = Command::new("sh")
+        .args([
+            "-c",
+            &format!("ulimit -S -t {CPU_SECONDS_MAX} && exec \"$0\" \"$@\""),
+        ])
+        .arg(program)
         .current_dir(shell::root())
         .arg(seed.to_string())
         .args(more)
