@@ -42,18 +42,20 @@ fn row(top: usize, headline: &Headline) -> String {
         ottla,
         times_better,
     } = headline;
-    let length = (times_better.log10() * PIXELS_FOR_TENFOLD).clamp(BAR_LIMITS.0, BAR_LIMITS.1);
-    let (color, factor, anchor, gap) = if *times_better >= 1.0 {
-        (OTTLA_COLOR, *times_better, "start", 6.0)
+    let ratio = times_better.unwrap_or(1.0);
+    let length = (ratio.log10() * PIXELS_FOR_TENFOLD).clamp(BAR_LIMITS.0, BAR_LIMITS.1);
+    let (color, factor, anchor, gap) = if ratio >= 1.0 {
+        (OTTLA_COLOR, ratio, "start", 6.0)
     } else {
-        (KAFKA_COLOR, times_better.recip(), "end", -6.0)
+        (KAFKA_COLOR, ratio.recip(), "end", -6.0)
     };
     let digits = usize::from(factor < 10.0);
+    let label = times_better.map_or("level".to_owned(), |_| format!("{factor:.digits$}×"));
     format!(
         r##"<text x="12" y="{}">{title}</text>
 <text x="12" y="{}" font-size="11" fill="#666">Kafka {kafka}, Ottla {ottla}</text>
 <rect x="{:.1}" y="{}" width="{:.1}" height="20" fill="{color}"/>
-<text x="{:.1}" y="{}" text-anchor="{anchor}">{factor:.digits$}×</text>
+<text x="{:.1}" y="{}" text-anchor="{anchor}">{label}</text>
 "##,
         top + 13,
         top + 28,
@@ -83,7 +85,11 @@ mod tests {
                 },
             )
         };
-        let (ottla, kafka) = (drawn(10.0), drawn(0.5));
+        let (ottla, kafka, level) = (drawn(Some(10.0)), drawn(Some(0.5)), drawn(None));
+        assert!(
+            level.contains(r#"width="0.0""#) && level.contains(">level<"),
+            "{level}"
+        );
         assert!(
             ottla.contains(r#"x="470.0" y="6" width="130.0""#) && ottla.contains(">10×<"),
             "{ottla}"

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use serde_json::Value;
@@ -17,6 +18,17 @@ const FELL_BEHIND: &str = "fell behind";
 
 /// A figure is published only if no round has differed from its median by more than this.
 const SPREAD_PERCENT_MAX: u32 = 50;
+
+/// The figures whose labels begin with one of these are only in the raw results.
+const DETAILS: [&str; 7] = [
+    "p99.9",
+    "slowest of",
+    "idle anonymous memory",
+    "anonymous memory afterward",
+    "remaining data",
+    "consume, % of",
+    "the same with a minimal client",
+];
 
 /// The rows of the README and of the chart: the title, the unit, the scenario and its figure. They must repeat.
 const HEADLINES: [[&str; 4]; 6] = [
@@ -78,8 +90,8 @@ pub(super) struct Headline {
     pub(super) title: &'static str,
     pub(super) kafka: String,
     pub(super) ottla: String,
-    /// Below 1, Kafka is better.
-    pub(super) times_better: f64,
+    /// Below 1, Kafka is better. It is `None` if the two are level.
+    pub(super) times_better: Option<f64>,
 }
 
 impl BenchResults {
@@ -120,7 +132,7 @@ impl BenchResults {
                     title,
                     kafka: format!("{} {unit}", kafka.median()),
                     ottla: format!("{} {unit}", ottla.median()),
-                    times_better: ottla.times_better?,
+                    times_better: Some(ottla.times_better?).filter(|_| !ottla.is_level()),
                 })
             });
             headline.ok_or_else(|| {
@@ -148,15 +160,22 @@ impl ResultRow {
         }
     }
 
-    /// The text of a cell. It has a ratio only if Kafka's figure is shown and repeats.
-    pub(super) fn published(&self, contender: &str, shows_kafka: bool) -> &str {
-        let has_ratio = shows_kafka && self.repeatable(KAFKA).is_some();
+    /// The text of a cell. It is compared with Kafka's figure only if that is shown and repeats.
+    pub(super) fn published(&self, contender: &str, shows_kafka: bool) -> String {
+        let is_compared = shows_kafka && self.repeatable(KAFKA).is_some();
         match self.cells.get(contender) {
-            None => "",
-            Some(cell) if !cell.repeats() => "*varies*",
-            Some(cell) if has_ratio => &cell.text,
-            Some(cell) => cell.text.split(" (").next().unwrap_or_default(),
+            None => String::new(),
+            Some(cell) if !cell.repeats() => "*varies*".to_owned(),
+            Some(cell) if !is_compared => cell.without_ratio().to_owned(),
+            Some(cell) if cell.is_level() => format!("{} (level)", cell.without_ratio()),
+            Some(cell) => cell.text.clone(),
         }
+    }
+
+    /// Whether users decide by this figure, and it repeats for at least one broker.
+    pub(super) fn is_published(&self) -> bool {
+        !DETAILS.iter().any(|it| self.label.starts_with(it))
+            && self.cells.values().any(ResultCell::repeats)
     }
 
     fn repeatable(&self, contender: &str) -> Option<&ResultCell> {
@@ -169,6 +188,19 @@ impl ResultCell {
     fn repeats(&self) -> bool {
         let spread = self.text.split(['±', '%']).nth(1);
         spread.is_none_or(|it| it.parse().is_ok_and(|it: u32| it <= SPREAD_PERCENT_MAX))
+    }
+
+    /// Whether the rounds disagree about who is ahead.
+    fn is_level(&self) -> bool {
+        let range = self.text.strip_suffix(')').and_then(|it| {
+            let (worst, best) = it.rsplit_once(", ")?.1.split_once('–')?;
+            Some(worst.parse().ok()?..=best.parse().ok()?)
+        });
+        range.is_some_and(|it: RangeInclusive<f64>| it.contains(&1.0))
+    }
+
+    fn without_ratio(&self) -> &str {
+        self.text.split(" (").next().unwrap_or_default()
     }
 
     fn median(&self) -> &str {

@@ -61,7 +61,10 @@ fn with_tables(page: &str, results: &BenchResults) -> CommandResult<String> {
 
 fn headline_table(results: &BenchResults) -> CommandResult<String> {
     let rows = results.headlines()?.into_iter();
-    let rows = rows.map(|it| vec![it.title.to_owned(), it.kafka, it.ottla]);
+    let rows = rows.map(|it| {
+        let verdict = it.times_better.map_or(" (level)", |_| "");
+        vec![it.title.to_owned(), it.kafka, it.ottla + verdict]
+    });
     Ok(table(&["", "Kafka 4.4", "Ottla"], rows))
 }
 
@@ -74,7 +77,8 @@ fn scenario_table(names: &str, results: &BenchResults) -> CommandResult<String> 
         let first_cells = [format!("`{name}`")]
             .into_iter()
             .chain(std::iter::repeat(String::new()));
-        rows.extend(first_cells.zip(results.rows(name)?));
+        let published = results.rows(name)?.iter().filter(|it| it.is_published());
+        rows.extend(first_cells.zip(published));
     }
     let is_measured =
         |column: &(&str, &str)| rows.iter().any(|(_, row)| row.cells.contains_key(column.0));
@@ -86,9 +90,7 @@ fn scenario_table(names: &str, results: &BenchResults) -> CommandResult<String> 
             .chain(columns.iter().map(|it| it.1)),
     );
     let rows = rows.iter().map(|(name, row)| {
-        let cells = columns
-            .iter()
-            .map(|it| row.published(it.0, shows_kafka).to_owned());
+        let cells = columns.iter().map(|it| row.published(it.0, shows_kafka));
         [name.clone(), capitalized(&row.label)]
             .into_iter()
             .chain(cells)
@@ -150,6 +152,27 @@ mod tests {
         );
         let missing = with_tables("<!-- benchmark: zstd -->\n", &results).unwrap_err();
         assert!(missing.contains("zstd has no results"), "{missing}");
+    }
+
+    #[test]
+    fn brokers_are_level_if_the_rounds_disagree_and_details_are_left_out() {
+        let row = |figure, kafka, ottla| {
+            let cell = |contender, text| json!({"contender": contender, "text": text, "median": 1});
+            json!({"figure": figure, "contenders": [cell(KAFKA, kafka), cell(OTTLA, ottla)]})
+        };
+        let figures = [
+            row("p99.9, ms", "1 ±5%", "1 ±5% (1.00×, 0.9–1.1)"),
+            row("a", "4 ±5%", "5 ±30% (1.25×, 0.984–1.43)"),
+            row("b", "4 ±5%", "2 ±5% (0.500×, 0.414–0.578)"),
+            row("c", "1 ±51%", "2 ±60% (2.00×, 1.10–3.00)"),
+        ];
+        let mut results = BenchResults::default();
+        results.add(&json!({"scenarios": [{"name": "bulk", "figures": figures}]}));
+        assert_eq!(
+            scenario_table("bulk", &results).unwrap(),
+            "| Scenario | Measure | Kafka | Ottla |\n|---|---|---|---|\n| `bulk` | a | 4 ±5% | 5 ±30% (level) |\n\
+             | | b | 4 ±5% | 2 ±5% (0.500×, 0.414–0.578) |\n"
+        );
     }
 
     #[test]
