@@ -11,6 +11,7 @@ use ottla_protocol::extensions::links::{
 use tokio::time::{Instant, sleep};
 
 use super::error::OperatorError;
+use crate::rules::requests::as_ordinary;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A command that waits says why this often.
@@ -192,22 +193,31 @@ impl LinkHandle {
         if self.now.settings.is_paused {
             return Err(OperatorError::Paused(self.now.name.clone()));
         }
-        self.request_number += 1;
-        let request = RoundRequest {
-            kind,
-            number: self.request_number,
-            topics: patterns.to_vec(),
-        }
-        .to_string();
-        self.alter(&[AlterConfigOp::new(REQUEST, Some(&request))], false)
+        let mut patience = Patience::new();
+        loop {
+            self.request_number += 1;
+            let request = RoundRequest {
+                kind,
+                number: self.request_number,
+                topics: patterns.to_vec(),
+            }
+            .to_string();
+            self.alter(&[AlterConfigOp::new(REQUEST, Some(&request))], false)
+                .await?;
+            let ordinary = as_ordinary(&request);
+            let is_new = |it: &LinkReport| it.request == request || it.request == ordinary;
+            self.wait(|link| {
+                let is_done = link.report.as_ref().is_some_and(is_new);
+                Ok((!is_done).then(|| "the controller is comparing the clusters".to_owned()))
+            })
             .await?;
-        let is_done =
-            |link: &LinkDescription| link.report.as_ref().is_some_and(|it| it.request == request);
-        self.wait(|link| {
-            Ok((!is_done(link)).then(|| "the controller is comparing the clusters".to_owned()))
-        })
-        .await?;
-        Ok(self.now.report.clone().unwrap_or_default())
+            if let Some(report) = self.now.report.as_ref().filter(|it| it.request == request) {
+                return Ok(report.clone());
+            }
+            // The controller has changed, or its next round has already replaced the report.
+            let why = "the controller has not confirmed the request".to_owned();
+            patience.wait(self, why, CHECK_INTERVAL).await?;
+        }
     }
 
     /// Shows what a round has left out, except for the texts that the caller shows itself.

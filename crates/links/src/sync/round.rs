@@ -22,6 +22,7 @@ use super::report::publish;
 use super::schemas::SchemaCopier;
 use super::{configs, security, tenants, topics};
 use crate::error::{LinkError, cannot_read, message};
+use crate::rules::requests::plan_round;
 use crate::service::{LinkRunner, POLL_INTERVAL};
 use crate::source::{CLIENT_ID, Source};
 
@@ -74,30 +75,20 @@ pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
             continue;
         };
         here = runner.relay.refreshed(&here);
-        let mut request = RoundRequest::parse(&link.request);
-        let is_requested = memory
-            .request
-            .as_ref()
-            .is_some_and(|it| *it != link.request);
-        // A new controller cannot tell whether anybody still waits for the request, so it does nothing that is hard to undo.
-        // But a failover must not have to wait for a source that is gone.
-        let may_fail_over = memory.request.is_none() && request.kind == RoundKind::Failover;
-        if !is_requested && !may_fail_over {
-            request = RoundRequest::default();
-        }
+        let planned = plan_round(&link.request, memory.request.as_deref());
         let round = Round {
             runner: &runner,
             name: &name,
             link: &link,
             here: here.clone(),
-            request,
-            is_requested,
+            request: planned.request,
+            is_requested: planned.is_requested,
             pairing: Pairing::default(),
             followed: BTreeMap::new(),
             doubtful: BTreeSet::new(),
             groups: SourceGroups::default(),
             report: LinkReport {
-                request: link.request.clone(),
+                request: planned.reported,
                 ..LinkReport::default()
             },
         };
