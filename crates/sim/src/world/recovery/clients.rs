@@ -177,10 +177,11 @@ pub(super) async fn recover(survivor: Config, lost: Vec<NodeId>) {
     }
 }
 
-/// Repeats unclean elections for all partitions until they have leaders.
-pub(super) async fn elect_unclean(observed: Observed) {
+/// Repeats unclean elections for all partitions until they have leaders, or until one has taken effect although its response was
+/// lost. A second election would deliberately give up the records that the first leader has acknowledged.
+pub(super) async fn elect_unclean(observed: Observed, has_taken_effect: fn() -> bool) {
     let mut left: Vec<(&str, i32)> = (0..PARTITIONS as i32).map(|it| (TOPIC, it)).collect();
-    while !left.is_empty() {
+    while !left.is_empty() && !has_taken_effect() {
         let outcomes = connect(&observed)
             .await
             .admin()

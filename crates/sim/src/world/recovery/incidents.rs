@@ -244,7 +244,10 @@ fn lose_newer_replica(site: &mut Site, hosts: Vec<String>) -> Outcome {
     site.pause(100, 1_000)?;
     note_recovery(site, &hosts[1..], true)?;
     trace::watch_for(TAKE_OVER_TEXT);
-    site.spawn(clients::elect_unclean(Arc::clone(&site.observed)));
+    site.spawn(clients::elect_unclean(
+        Arc::clone(&site.observed),
+        trace::has_seen,
+    ));
     site.wait_until("a replica is elected", |_| trace::has_seen())?;
     let cut_off: &[&str] = if site.random.chance(2, 3) {
         &[ahead, "b3"]
