@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_storage::SegmentSnapshot;
-use ottla_tiering::layout::segment_key;
+use ottla_tiering::layout::{parse_marker, segment_key};
 use ottla_tiering::{MultipartUpload, Store, StoreProvider, StoreResult};
 use parking_lot::Mutex;
 use tokio::time::sleep;
@@ -259,4 +259,13 @@ impl MultipartUpload for Upload {
     fn abort(&mut self) -> StoreResult<'_, ()> {
         Box::pin(self.store.call(|_| Ok(())))
     }
+}
+
+/// Leaves out the objects that a broker whose clock was ahead has marked with a time that is still to come, and their markers.
+pub(super) fn without_postponed(mut keys: Vec<String>) -> Vec<String> {
+    let now_ms = turmoil::since_epoch().unwrap_or_default().as_millis() as i64;
+    let markers = keys.iter().filter_map(|it| parse_marker(it));
+    let postponed = Vec::from_iter(markers.filter(|it| it.1 > now_ms).map(|it| it.0.to_owned()));
+    keys.retain(|key| !postponed.iter().any(|it| key.starts_with(it)));
+    keys
 }

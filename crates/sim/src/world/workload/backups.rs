@@ -15,7 +15,7 @@ use ottla_platform::sim::SimClock;
 use ottla_protocol::extensions::store_command::{RequestedRound, StoreCommand};
 use ottla_protocol::records::Record;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
-use ottla_tiering::layout::{backup_directory, parse_marker};
+use ottla_tiering::layout::backup_directory;
 use tokio::time::sleep;
 
 use super::bank::{EndOutcome, SimTransactionalProducer, TransactionVersion};
@@ -28,7 +28,7 @@ use crate::backup_history::ApplicationState;
 use crate::history::RecordValue;
 use crate::world::backup_watch::surplus;
 use crate::world::shared::{RunPhase, RunState};
-use crate::world::store::SharedStore;
+use crate::world::store::{SharedStore, without_postponed};
 
 pub(super) const TABLE: &str = "table";
 pub(super) const JOURNAL: &str = "journal";
@@ -370,13 +370,7 @@ impl BackupRun {
         self.store.lock().backups.restored = Some([before, after]);
         self.store.lock().fault_rarity = None;
         self.insist("deleting the surplus objects of backups", async || {
-            let mut surplus = surplus(&self.store.lock().objects, topics);
-            // A broker whose clock was ahead has marked objects for a deletion long after the run.
-            if self.shared.with_history(|it| it.jobs.has_clock_jumps) {
-                let markers = surplus.iter().filter_map(|it| parse_marker(it));
-                let marked = Vec::from_iter(markers.map(|it| it.0.to_owned()));
-                surplus.retain(|key| !marked.iter().any(|it| key.starts_with(it)));
-            }
+            let surplus = without_postponed(surplus(&self.store.lock().objects, topics));
             tracing::debug!(?surplus, "Waiting for the sweep");
             self.back_up().await.filter(|()| surplus.is_empty())
         })

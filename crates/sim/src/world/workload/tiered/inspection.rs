@@ -13,7 +13,7 @@ use super::clients::TieredRun;
 use crate::oracle::tiering::{log_is_covered, store_holds_no_more};
 use crate::tiering_history::TieredReplica;
 use crate::world::replicas::{open, open_directory};
-use crate::world::store::UNKNOWN_OBJECT;
+use crate::world::store::{UNKNOWN_OBJECT, without_postponed};
 use crate::world::trace::ignoring_logs;
 
 impl TieredRun {
@@ -87,7 +87,7 @@ impl TieredRun {
             .filter(|key| *key != UNKNOWN_OBJECT)
             .filter(|key| key.starts_with(TOPICS) && !named.contains(*key) && !may_be_shared(key));
         self.shared.with_history(|it| {
-            it.tiering.surplus_objects = surplus.cloned().collect();
+            it.tiering.surplus_objects = without_postponed(surplus.cloned().collect());
             let is_gone = !store.objects.contains_key(UNKNOWN_OBJECT);
             it.tiering.deleted_without_record =
                 Vec::from_iter(is_gone.then(|| UNKNOWN_OBJECT.to_owned()));
