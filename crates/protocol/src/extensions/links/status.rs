@@ -113,7 +113,7 @@ impl MirrorState {
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct LinkReport {
-    /// The value of the config `request` when the round began.
+    /// The value of the config `request` when the round began. It has the kind `check` if an ordinary round has run instead.
     pub request: String,
     /// Why the source could not be read at all.
     pub source_error: Option<String>,
