@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::compat::tool_runs::prepared_broker::PreparedBroker;
 use crate::compat::tool_runs::runs::ComparisonMode;
 
+/// kafka-verifiable-consumer prints this event if its first assignment arrives before the metadata with the topic's name. The
+/// order of these two responses depends on timing, with either broker.
+const EMPTY_ASSIGNMENT: &str = r#""name":"partitions_assigned","partitions":[]}"#;
+
 /// The parts of a tool's result that are compared.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct NormalizedOutput {
@@ -34,7 +38,7 @@ pub(crate) fn normalize(
     let mut lines: Vec<String> = text
         .lines()
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
-        .filter(|line| !line.is_empty())
+        .filter(|line| !line.is_empty() && !line.ends_with(EMPTY_ASSIGNMENT))
         .map(|line| with_sorted_offsets(without_rate(with_placeholders(&line))))
         .collect();
     match view {
