@@ -11,7 +11,9 @@ const STABLE_STEPS: usize = 2;
 const STABLE_ABOVE: f64 = 0.95;
 /// The compilers are quiet when they take less than this part of the brokers' CPU time.
 const COMPILER_PART_MAX: f64 = 0.05;
+/// The warm-up gives up after this many steps, unless they have been too short for the compilers to finish.
 const STEPS_MAX: usize = 30;
+const TOO_SHORT: Duration = Duration::from_secs(45);
 const DURATION_MAX: Duration = Duration::from_secs(600);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -34,7 +36,8 @@ impl ContenderBrokers {
             if is_stable(&costs) && compiler_part < COMPILER_PART_MAX {
                 return Ok(());
             }
-            if costs.len() == STEPS_MAX || begun.elapsed() > DURATION_MAX {
+            let elapsed = begun.elapsed();
+            if (costs.len() >= STEPS_MAX && elapsed > TOO_SHORT) || elapsed > DURATION_MAX {
                 println!(
                     "warning: the brokers were not warm after {} steps; compilers took {:.0}% of the CPU time of the last one",
                     costs.len(),

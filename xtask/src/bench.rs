@@ -1,6 +1,6 @@
 //! `cargo xtask bench`: benchmarks, with an optimised build. Not part of CI.
 //!
-//! This file has only the command lines; the programs are in `ottla-benches`, except for a few cases of `ottla-tests`.
+//! This file has only the command lines; the programs are in `ottla-benches`, except for two scripts in tests/long.
 
 mod chart;
 mod figures;
@@ -88,13 +88,9 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
 fn command_of(program: &str) -> CommandResult<Command> {
     let mut command = shell::cargo();
     match program {
-        "capture" => return Ok(shell::command(shell::root().join("tests/long/capture/run"))),
-        "suites" => {
-            command
-                .args(["test", "--package", "ottla-tests", "--test", "suites"])
-                .args(["--", "--nocapture"])
-                .env("OTTLA_CONSOLE_SIZE", "10000");
-            return Ok(command);
+        "capture" | "store_backups" => {
+            let script = format!("tests/long/{program}/run");
+            return Ok(shell::command(shell::root().join(script)));
         }
         "links" | "lookups" | "timers" => {
             command.env("OTTLA_BIN", shell::broker_under_test()?);

@@ -20,13 +20,15 @@ const FELL_BEHIND: &str = "fell behind";
 const SPREAD_PERCENT_MAX: u32 = 50;
 
 /// The figures whose labels begin with one of these are only in the raw results.
-const DETAILS: [&str; 7] = [
+const DETAILS: [&str; 9] = [
     "p99.9",
     "slowest of",
     "idle anonymous memory",
     "anonymous memory afterward",
     "remaining data",
     "consume, % of",
+    "consume, records/s",
+    "consume, CPU µs/record",
     "the same with a minimal client",
 ];
 

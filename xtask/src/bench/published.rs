@@ -19,41 +19,29 @@ const OTTLA: &str = "--contenders=ottla-fsync";
 const ONCE: &str = "--rounds=1";
 
 /// The scenarios of `versus`, each with its options. Scenarios that share a step take turns.
-const COMPARISONS: [(&str, &[&str]); 25] = [
+const COMPARISONS: [(&str, &[&str]); 16] = [
     ("start", &[DEFAULTS]),
-    ("bulk", &[ALL]),
-    ("paced-1 paced-1000", &[DEFAULTS]),
     ("small-1000", &[DEFAULTS]),
-    ("failover-1000 failover-5000", &[OTTLA]),
-    ("tiering", &[DEFAULTS, "--store-folder=/dev/shm"]),
-    ("end-to-end", &[ALL]),
-    ("single", &[DEFAULTS]),
-    ("keyed-100 keyed-1000 keyed-java full-1000", &[DEFAULTS]),
-    ("keyed-down", &[OTTLA]),
-    ("cluster-bulk", &[DEFAULTS]),
-    ("cluster-end-to-end", &[DEFAULTS, ONCE]),
+    ("keyed-100", &[DEFAULTS]),
     ("cluster-deaths", &[DEFAULTS]),
-    ("zstd", &[DEFAULTS]),
-    ("cleaning", &[DEFAULTS]),
-    ("cold-reads", &[DEFAULTS]),
+    ("bulk", &[DEFAULTS]),
+    ("end-to-end", &[ALL]),
+    ("paced-1", &[DEFAULTS]),
+    ("failover-1000 failover-5000", &[OTTLA]),
+    ("keyed-1000", &[OTTLA]),
+    ("tiering", &[DEFAULTS, "--store-folder=/dev/shm"]),
     ("transactions", &[DEFAULTS]),
-    ("topics", &[DEFAULTS]),
     ("tls", &[DEFAULTS]),
-    ("handshakes", &[DEFAULTS]),
-    ("group", &[DEFAULTS]),
     ("validation", &[OTTLA]),
-    ("queue", &[DEFAULTS, ONCE]),
+    ("queue", &[OTTLA]),
+    ("cluster-bulk", &[DEFAULTS]),
     ("failover-20000", &[OTTLA, ONCE]),
-    ("idle-replicas", &[OTTLA, ONCE]),
 ];
 
-/// The other programs, with their arguments. Their output is kept as text. `suites` runs a test that prints its figures.
-const OTHERS: [&str; 23] = [
+/// The other programs, with their arguments. Their output is kept as text.
+const OTHERS: [&str; 15] = [
     "floors",
     "instructions --system-calls",
-    "instructions produce-small --acls=1",
-    "instructions produce-small --acls=10000",
-    "instructions produce-small --acls=1 --tenants=1000",
     "timers lateness",
     "timers pending",
     "timers conditional",
@@ -61,17 +49,12 @@ const OTHERS: [&str; 23] = [
     "timers function",
     "timers push",
     "timers tenant-rate",
-    "timers tenant-neighbor",
     "lookups producing",
     "lookups reading",
     "links copy --rounds=3",
-    "links memory",
     "capture speed",
-    "capture producers",
-    "capture memory",
-    "suites two_replicas_go_on",
-    "suites a_hot_broker",
-    "suites a_large_cluster",
+    "store_backups speed",
+    "store_backups overwrites",
 ];
 
 #[derive(Args)]
@@ -108,6 +91,10 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
             println!("running {step}");
             let mut words = step.split(' ');
             let mut command = super::command_of(words.next().unwrap_or_default())?;
+            if step == "lookups reading" {
+                // Some kernels evict idle pages from their cache, and this step measures reads from memory.
+                command.env("TMPDIR", "/dev/shm");
+            }
             let output = shell::output_of(command.args(words).env("OTTLA_BIN", &broker))?;
             print!("{output}");
             shell::write(&file, &output)?;
