@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use ottla_client::{Address, BrokerConnection, ConnectionOptions, ConnectionSecurity};
 use ottla_tests::broker::ottla_program;
-use ottla_tests::{BrokerProcess, BrokerSettings, Tool, ToolOutput, metrics_page};
+use ottla_tests::{BrokerProcess, BrokerSettings, Tool, ToolOutput, metrics_page, wait};
 use serde_json::Value;
 
 use crate::product::released::{operations, services};
 
-/// The timeouts of the connection to a broker.
+/// The time limit for the connection to a broker, and for each of its pages.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The pages of the HTTP port.
-const PAGES: [&str; 4] = ["/", "/livez", "/metrics", "/readyz"];
+const PAGES: [&str; 5] = ["/", "/livez", "/metrics", "/readyz", "/readyz/replicas"];
 
 /// Commands with `--json`, in an order in which each finds the topics and groups that it needs.
 const WITH_JSON: [&[&str]; 26] = [
@@ -270,7 +270,11 @@ fn apis(broker: &BrokerProcess, offers: &mut BTreeSet<ReleasedFeature>) {
 fn pages(broker: &BrokerProcess, offers: &mut BTreeSet<ReleasedFeature>) {
     let address = metrics_page::http_address(broker).expect("the log names it");
     for path in PAGES {
-        let response = metrics_page::http_get(&address, path).expect("it answers");
+        // A probe fails while a partition that was just created has no leader.
+        let response = wait::until(&format!("{path} is available"), TIMEOUT, || {
+            let response = metrics_page::http_get(&address, path).expect("it answers");
+            (response.split(' ').nth(1) != Some("503")).then_some(response)
+        });
         let status = response.split(' ').nth(1).unwrap_or_default();
         offers.insert(ReleasedFeature::new(FeatureKind::Page, path, status));
         metrics(&response, offers);
