@@ -2,7 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use ottla_platform::cgroup;
+
 use crate::product::released::features::{FeatureKind, ReleasedFeature, ottla};
+
+/// Settings whose defaults are lower under a memory limit of any size, as in a container.
+const LOWERED_BY_A_MEMORY_LIMIT: [&str; 4] = [
+    "ottla.cleaner.batch.bytes.max",
+    "ottla.offsets.memory.bytes",
+    "ottla.producers.memory.bytes",
+    "ottla.replicas.max",
+];
 
 /// Whether the feature works as before.
 pub(crate) fn still_works(offer: &ReleasedFeature, today: &BTreeSet<ReleasedFeature>) -> bool {
@@ -42,6 +52,10 @@ pub(crate) fn still_works(offer: &ReleasedFeature, today: &BTreeSet<ReleasedFeat
 
 /// Whether the feature exists with the same name and another default.
 fn has_other_default(offer: &ReleasedFeature, today: &BTreeSet<ReleasedFeature>) -> bool {
+    let memory_limit = cgroup::memory_limit("self", |file| std::fs::read_to_string(file).ok());
+    if memory_limit.is_some() && LOWERED_BY_A_MEMORY_LIMIT.contains(&offer.name.as_str()) {
+        return false;
+    }
     let mut today = today.iter();
     today.any(|it| it.kind == offer.kind && it.name == offer.name)
 }
