@@ -3,8 +3,9 @@
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use ottla_tests::ports::free_port;
+use ottla_tests::ports::is_free;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, wait};
 
@@ -24,10 +25,6 @@ pub(crate) fn add(suite: &mut Suite) {
         );
 }
 
-fn is_free(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
-}
-
 /// The ports of a cluster whose first port is this one.
 fn ports(first: u16) -> impl Iterator<Item = u16> {
     [0, 100, 200]
@@ -35,10 +32,13 @@ fn ports(first: u16) -> impl Iterator<Item = u16> {
         .flat_map(move |offset| first + offset..first + offset + 3)
 }
 
-/// These ports lie below those that other tests take one by one.
+/// Each call returns other ports. They lie below those that other tests take one by one.
 fn first_port() -> u16 {
-    let candidates =
-        std::iter::repeat_with(|| 10_000 + free_port() % 18 * 5 + free_port() % 6 * 300);
+    static NEXT_STEP: AtomicU32 = AtomicU32::new(0);
+    let candidates = std::iter::repeat_with(|| {
+        let step = std::process::id() + NEXT_STEP.fetch_add(1, Ordering::Relaxed);
+        u16::try_from(10_000 + step % 18 * 5 + step / 18 % 6 * 300).expect("it is below 12,000")
+    });
     candidates
         .take(100)
         .find(|it| ports(*it).all(is_free))
@@ -146,12 +146,12 @@ fn dev_with_schemas() {
 
 fn dev_fails() {
     let (directory, port) = (tempfile::tempdir().unwrap(), first_port());
-    let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 201)).unwrap();
+    let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 201)).unwrap();
     dev_command(directory.path(), port)
         .fail()
         .expect_error_text("--http-port");
-    drop(taken);
-    let invalid = dev_command(directory.path(), port)
+    // Closing the listener would not free its port at once: see `is_free`.
+    let invalid = dev_command(directory.path(), first_port())
         .arg("--topic=orders:none")
         .fail();
     invalid
