@@ -32,7 +32,7 @@ fn ports(first: u16) -> impl Iterator<Item = u16> {
         .flat_map(move |offset| first + offset..first + offset + 3)
 }
 
-/// Each call returns other ports. They lie below those that other tests take one by one.
+/// Each call returns different ports. They lie below those that other tests take one by one.
 fn first_port() -> u16 {
     static NEXT_STEP: AtomicU32 = AtomicU32::new(0);
     let candidates = std::iter::repeat_with(|| {
