@@ -16,6 +16,8 @@ mod tasks;
 use tasks as form;
 
 mod action;
+mod runtime;
 
 pub use action::WorkerAction;
 pub use form::{DedicatedRuntime, HAS_THREADS, Notifier, Worker, blocking, may_block_here};
+pub use runtime::runtime_builder;

@@ -6,9 +6,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 
-use super::WorkerAction;
+use super::{WorkerAction, runtime_builder};
 
 /// Whether a thread may block until another one has done something.
 pub const HAS_THREADS: bool = true;
@@ -106,11 +106,9 @@ impl DedicatedRuntime {
     }
 
     fn start_with(name: &str, prepare_thread: fn()) -> io::Result<DedicatedRuntime> {
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(1)
+        let runtime = runtime_builder(1)
             .thread_name(name)
             .on_thread_start(prepare_thread)
-            .enable_all()
             .build()?;
         Ok(DedicatedRuntime(Some(runtime)))
     }

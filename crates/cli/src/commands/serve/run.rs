@@ -12,7 +12,7 @@ use ottla_http_api::HttpService;
 use ottla_job_runner::{JobService, SystemHost};
 use ottla_links::LinkService;
 use ottla_platform::disk;
-use tokio::runtime::Builder;
+use ottla_platform::work::runtime_builder;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
 use super::SettingsArgs;
@@ -142,9 +142,7 @@ fn default_worker_threads() -> usize {
 
 fn run(built: BuiltConfig, loggers: Loggers, options: ServeOptions) -> Result<(), String> {
     let threads = built.config.worker_threads;
-    let runtime = Builder::new_multi_thread()
-        .worker_threads(threads.map_or_else(default_worker_threads, usize::from))
-        .enable_all()
+    let runtime = runtime_builder(threads.map_or_else(default_worker_threads, usize::from))
         .build()
         .map_err(text)?;
     runtime.block_on(serve(built, loggers, options))
