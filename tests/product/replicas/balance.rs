@@ -196,11 +196,17 @@ fn hot_broker(_: &BrokerProcess) {
     let (mut cluster, at) = start("2000");
     balance(&at, "--pause");
     ottla_at(&at, "topic create t --partitions 18 --replication-factor 3").succeed();
-    ottla_at(&at, "cluster rebalance-leaders").run();
     let on_first = (0..)
         .zip(partitions_of(&at, "t"))
         .filter(|(_, it)| it["replicas"][0] == 1);
     let busy: Vec<i32> = on_first.map(|(number, _)| number).collect();
+    // On a busy machine, another replica can win the first election.
+    until("broker 1 leads all busy partitions", SETTLED_WITHIN, || {
+        ottla_at(&at, "cluster rebalance-leaders").run();
+        let partitions = partitions_of(&at, "t");
+        let is_led = |number: &i32| partitions[*number as usize]["leader"] == 1;
+        busy.iter().all(is_led).then_some(())
+    });
     let runtime = Runtime::new().expect("a runtime");
     let producer = runtime
         .block_on(async { Producer::new(&connect_to(&at).await, ProducerConfig::default()) });
