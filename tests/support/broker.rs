@@ -1,7 +1,8 @@
 //! A broker as a process: Ottla or, for comparison, Apache Kafka, with the same interface.
 //!
 //! A broker owns a temporary directory with its data and its log, and keeps its port over restarts.
-//! Dropping it kills the process and removes the directory (`OTTLA_KEEP=1` keeps it).
+//! Dropping it kills the process and removes the directory (`OTTLA_KEEP=1` keeps it). If a test
+//! panics, the end of the log is printed first.
 
 mod kafka;
 mod ottla;
@@ -450,6 +451,21 @@ impl BrokerProcess {
 
     fn log_path(&self) -> PathBuf {
         self.directory.path().join("broker.log")
+    }
+}
+
+impl Drop for BrokerProcess {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            return;
+        }
+        let state = match self.ended() {
+            Some(status) => format!("has ended with {status}"),
+            None if self.has_process() => "is running".to_owned(),
+            None => "is stopped".to_owned(),
+        };
+        let (address, tail) = (self.address(), self.log_tail());
+        eprintln!("The broker at {address} {state}. The end of its log:\n{tail}");
     }
 }
 
