@@ -207,6 +207,15 @@ impl Partition {
         to_member_set(membership.membership())
     }
 
+    /// The voters of that membership: two sets in a joint configuration, and none before the group is bootstrapped.
+    pub(crate) fn current_voter_sets(&self) -> Vec<Vec<NodeId>> {
+        let metrics = self.raft.server_metrics();
+        let membership = Arc::clone(&metrics.borrow_watched().membership_config);
+        let sets = membership.membership().get_joint_config().iter();
+        sets.map(|set| set.iter().map(|it| NodeId(it.0)).collect())
+            .collect()
+    }
+
     /// Whether this broker leads the group and has committed a membership of exactly these voters, without
     /// learners.
     pub fn has_committed_members(&self, voters: &[ReplicaKey]) -> bool {

@@ -452,8 +452,9 @@ impl Cluster {
             // only if the network has merely become slow, and then it would replace a leader that is alive.
             let is_due = |replica: &Arc<HostedReplica>| {
                 let view = self.election_view(group, replica, now);
+                let is_reached = |voters: &Vec<NodeId>| self.reaches_majority(voters, now);
                 view.is_some_and(|it| it.state.delay().is_some())
-                    && self.reaches_majority(&replica.electorate(), now)
+                    && replica.election_quorums().iter().all(is_reached)
             };
             if let Some(replica) = self.registry.get(group).filter(is_due) {
                 // It may wait for the disk, which must not delay the next pass.

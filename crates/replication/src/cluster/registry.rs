@@ -48,6 +48,17 @@ impl HostedReplica {
         }
     }
 
+    /// The sets of voters of which a candidate needs a majority each. Raft takes them from the newest membership in the
+    /// log, even if this replica has not learned that it is committed.
+    pub(crate) fn election_quorums(&self) -> Vec<Vec<NodeId>> {
+        let sets = self.partition.current_voter_sets();
+        if sets.is_empty() {
+            vec![self.electorate().to_vec()]
+        } else {
+            sets
+        }
+    }
+
     /// The voters that can lead, preferred leader first.
     pub(crate) fn candidates(&self) -> Vec<NodeId> {
         let voters = self.electorate();
@@ -62,7 +73,8 @@ impl HostedReplica {
     }
 
     /// Whether this broker's replica may be elected: it votes and has caught up, or takes part in
-    /// bootstrapping the group.
+    /// bootstrapping the group. During a change, a vote in either membership is enough, because the others may need this
+    /// replica's longer log.
     pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
         let state = &self.partition.state;
         if state.forced_term.is_ahead_of(&state.log) {
@@ -70,7 +82,8 @@ impl HostedReplica {
         } else if state.membership.voters().is_empty() {
             self.bootstrap_replicas.iter().any(|it| it.node == me)
         } else {
-            !state.catch_up.is_pending() && state.membership.is_voter()
+            let (applied, newest) = (&state.membership, self.partition.current_members());
+            !state.catch_up.is_pending() && (applied.is_voter() || applied.is_among_voters(&newest))
         }
     }
 

@@ -129,7 +129,8 @@ impl GroupMembership {
         }
     }
 
-    fn is_among_voters(&self, members: &MemberSet) -> bool {
+    /// Whether this very replica is one of the voters of `members`.
+    pub(crate) fn is_among_voters(&self, members: &MemberSet) -> bool {
         let directory = members.voters.get(&self.me);
         directory.is_some_and(|directory| !is_different_directory(directory, Some(&self.directory)))
     }
