@@ -207,7 +207,8 @@ impl Partition {
         to_member_set(membership.membership())
     }
 
-    /// The voters of that membership: two sets in a joint configuration, and none before the group is bootstrapped.
+    /// The voters of the newest membership in the log, committed or not. There are two sets in a joint configuration, and
+    /// none before the group is bootstrapped.
     pub(crate) fn current_voter_sets(&self) -> Vec<Vec<NodeId>> {
         let metrics = self.raft.server_metrics();
         let membership = Arc::clone(&metrics.borrow_watched().membership_config);

@@ -48,7 +48,7 @@ impl HostedReplica {
         }
     }
 
-    /// The sets of voters of which a candidate needs a majority each. Raft takes them from the newest membership in the
+    /// A candidate needs a majority in each of these sets of voters. Raft takes them from the newest membership in the
     /// log, even if this replica has not learned that it is committed.
     pub(crate) fn election_quorums(&self) -> Vec<Vec<NodeId>> {
         let sets = self.partition.current_voter_sets();
@@ -73,8 +73,8 @@ impl HostedReplica {
     }
 
     /// Whether this broker's replica may be elected: it votes and has caught up, or takes part in
-    /// bootstrapping the group. During a change, a vote in either membership is enough, because the others may need this
-    /// replica's longer log.
+    /// bootstrapping the group. During a membership change, it may be a voter in either the old or the new membership,
+    /// because the other replicas cannot win an election if its log is longer than theirs.
     pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
         let state = &self.partition.state;
         if state.forced_term.is_ahead_of(&state.log) {
