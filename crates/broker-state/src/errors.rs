@@ -82,6 +82,8 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
         AppendError::Rejected(rejection) => match rejection {
             Rejection::StaleProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
             Rejection::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
+            // librdkafka and Java abort and raise the epoch. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal in librdkafka.
+            Rejection::SequenceOfEndedTransaction { .. } => ErrorCode::UnknownProducerId,
             Rejection::TransactionOpen { .. } => ErrorCode::InvalidTxnState,
             Rejection::StaleCoordinatorEpoch { .. } => ErrorCode::TransactionCoordinatorFenced,
             Rejection::UnexpectedOffset { .. } => ErrorCode::InvalidUpdateVersion,

@@ -231,7 +231,11 @@ impl Partition {
         }
         // A mirror copies the duplicates of its source too.
         let is_copy = condition.as_ref().is_some_and(|it| it.mirror.is_some());
-        let original = self.state.log.find_duplicate(header).filter(|_| !is_copy);
+        // A replaced leader may lack the marker that has ended the original's transaction. So the duplicate of a
+        // transactional batch goes through the log, where only the real leader can commit its entry.
+        let original = (!is_copy && !header.attributes.is_transactional())
+            .then(|| self.state.log.find_duplicate(header))
+            .flatten();
         let (sender, ticket) = AppendTicket::new();
         match original {
             Some(original) => self.state.commits.answer_when_committed(original, sender),

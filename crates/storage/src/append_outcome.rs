@@ -22,7 +22,7 @@ pub enum AppendOutcome {
     /// The batch was appended.
     Appended(AppendInfo),
     /// The batch is already in the log, at this position; a rejected entry was appended. The
-    /// request succeeds when the high watermark covers the *original*.
+    /// request succeeds when that entry is committed.
     Duplicate(AppendInfo),
     /// The batch was rejected; a rejected entry was appended.
     Rejected(Rejection),
@@ -46,6 +46,12 @@ pub enum Rejection {
         expected: i32,
         found: i32,
     },
+    /// The batch may be new although it looks like a duplicate, so it must not be acknowledged as one.
+    #[error(
+        "producer {producer_id} sent sequence {found}, which it has used in a transaction that has \
+         ended: abort the transaction, and try again with a new producer epoch"
+    )]
+    SequenceOfEndedTransaction { producer_id: i64, found: i32 },
     /// Non-transactional records from a producer with an open transaction.
     #[error(
         "producer {producer_id} sent non-transactional records during an open transaction that began at \

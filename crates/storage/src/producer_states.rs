@@ -3,6 +3,7 @@
 //! For each producer id: its epoch and its last five batches, by Kafka offset. The rules are
 //! Kafka's (KIP-98, KIP-890): an unknown producer may begin with any sequence; a new epoch begins
 //! at sequence 0; otherwise sequences are consecutive, or the batch is one of the last five.
+//! Unlike in Kafka, a batch is never the duplicate of one whose transaction has ended.
 
 use ottla_platform::seed::HashMap;
 use ottla_protocol::records::{BatchHeader, EndTransactionMarker, NO_SEQUENCE};
@@ -110,6 +111,23 @@ impl ProducerStateEntry {
         self.batches.iter().find(same).copied()
     }
 
+    /// Whether a transactional batch begins with a sequence that an ended transaction has used.
+    /// librdkafka sends one if it has aborted a transaction without learning that a batch was stored.
+    fn reuses_sequence(&self, header: &BatchHeader) -> bool {
+        let has_ended = |batch: &&BatchMetadata| {
+            self.transaction_start
+                .is_none_or(|start| batch.last_offset < start)
+        };
+        let contains_first = |batch: &BatchMetadata| {
+            (batch.last_sequence.wrapping_sub(header.base_sequence) & i32::MAX)
+                <= batch.offset_delta
+        };
+        header.attributes.is_transactional()
+            && header.producer_epoch == self.epoch
+            && header.base_sequence != NO_SEQUENCE
+            && self.batches.iter().filter(has_ended).any(contains_first)
+    }
+
     fn check_epoch(&self, header: &BatchHeader) -> Result<(), Rejection> {
         if header.producer_epoch < self.epoch {
             return Err(Rejection::StaleProducerEpoch {
@@ -187,6 +205,12 @@ impl ProducerStates {
             return SequenceCheck::Rejected(Rejection::OutOfOrderSequence {
                 producer_id: header.producer_id,
                 expected: 0,
+                found: header.base_sequence,
+            });
+        }
+        if producer.reuses_sequence(header) {
+            return SequenceCheck::Rejected(Rejection::SequenceOfEndedTransaction {
+                producer_id: header.producer_id,
                 found: header.base_sequence,
             });
         }
@@ -472,6 +496,39 @@ mod tests {
             producers.check_batch(&transactional(header(1, 0, 1, 17)), false),
             SequenceCheck::Valid
         );
+    }
+
+    #[test]
+    fn a_batch_is_no_duplicate_of_one_whose_transaction_has_ended() {
+        let check = |producers: &ProducerStates, sequence, records| {
+            producers.check_batch(&transactional(header(0, sequence, records, 9)), false)
+        };
+        let mut producers = producers_with(&[transactional(header(0, i32::MAX, 3, 0))]);
+        assert!(matches!(
+            check(&producers, i32::MAX, 3),
+            SequenceCheck::Duplicate(_)
+        ));
+        let abort = EndTransactionMarker {
+            commits: false,
+            coordinator_epoch: LeaderEpoch(1),
+        };
+        producers.apply_marker(&header(0, -1, 1, 3), abort);
+        assert_eq!(check(&producers, 2, 1), SequenceCheck::Valid);
+        producers.apply_batch(&transactional(header(0, 2, 1, 4)));
+        for (found, records) in [(i32::MAX, 3), (i32::MAX, 1), (1, 5)] {
+            let rejection = Rejection::SequenceOfEndedTransaction {
+                producer_id: 7,
+                found,
+            };
+            assert_eq!(
+                check(&producers, found, records),
+                SequenceCheck::Rejected(rejection)
+            );
+        }
+        assert!(matches!(
+            check(&producers, 2, 1),
+            SequenceCheck::Duplicate(_)
+        ));
     }
 
     #[test]

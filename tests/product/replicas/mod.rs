@@ -1,6 +1,7 @@
-//! Where replicas and leaders are placed: automatic balancing, and two replicas with a witness.
+//! Replicas and leaders: automatic balancing, two replicas with a witness, and what a new leader knows of producers.
 
 mod balance;
+mod sequences;
 pub(crate) mod witnesses;
 
 use ottla_tests::Suite;
@@ -8,6 +9,7 @@ use ottla_tests::Suite;
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     balance::add(&mut suite);
+    sequences::add(&mut suite);
     witnesses::add(&mut suite);
     suite
 }

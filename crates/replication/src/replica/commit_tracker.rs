@@ -74,11 +74,10 @@ impl CommitTracker {
         ticket: AppendTicketSender,
     ) {
         match outcome {
-            AppendOutcome::Appended(placed) => {
+            AppendOutcome::Appended(placed) | AppendOutcome::Duplicate(placed) => {
                 let answer = self.appended_batch(placed);
                 self.tickets.lock().push_appended(index, ticket, answer);
             }
-            AppendOutcome::Duplicate(placed) => self.answer_when_committed(placed, ticket),
             AppendOutcome::Rejected(rejection) => {
                 ticket.answer(Err(AppendError::Rejected(rejection)))
             }
