@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::shell::{self, CommandResult};
 
-/// The commits of the releases, oldest first.
-pub(crate) const RELEASES: [&str; 3] = ["2701a18", "f878ecf9", "ddc00d9f"];
+/// The commits of the releases from which a rolling upgrade must work, oldest first. `d77db9b5` is 0.3.0.
+pub(crate) const RELEASES: [&str; 1] = ["d77db9b5"];
 pub(crate) const LATEST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
 /// Returns the path of the program, which is kept for the next call.

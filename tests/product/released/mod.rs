@@ -2,9 +2,8 @@
 //! and flags, settings with their defaults, environment variables, HTTP routes, metrics, and the
 //! fields of `--json` and of HTTP responses.
 //!
-//! `data/` has a file for each release, named after its version or commit, with a line for each feature
-//! of its program; `OTTLA_RECORD` writes one (see CONTRIBUTING.md). Renamed features remain as aliases,
-//! which the test finds by trying the old name.
+//! `data/` has a file for the latest release, with a line for each feature of its program; `OTTLA_RECORD`
+//! writes one (see CONTRIBUTING.md). A feature may change or go if CHANGELOG.md names it, in backquotes.
 
 mod aliases;
 mod features;
@@ -20,12 +19,6 @@ use std::sync::{Arc, OnceLock};
 use features::{FeatureKind, ReleasedFeature};
 use libtest_mimic::{Completion, Failed};
 use ottla_tests::{Suite, folders};
-
-/// Features that differ today, with the reason why that breaks nothing.
-const CORRECTED: [(&str, &str); 1] = [(
-    "setting\tdefault.replication.factor\t1",
-    "the effective value is shown, which follows from the number of brokers",
-)];
 
 type Features = BTreeSet<ReleasedFeature>;
 
@@ -77,15 +70,28 @@ fn releases() -> Vec<(String, Features)> {
 }
 
 fn compare(offers: &[ReleasedFeature], today: &Features) -> Result<Completion, Failed> {
-    let is_corrected =
-        |offer: &&ReleasedFeature| CORRECTED.iter().any(|(line, _)| *line == offer.line());
-    let missing = offers.iter().filter(|offer| !is_corrected(offer));
+    let changelog = std::fs::read_to_string(folders::workspace().join("CHANGELOG.md"))?;
+    let missing = offers.iter().filter(|offer| !has_step(&changelog, offer));
     let missing =
         missing.filter(|offer| !today.contains(offer) && !aliases::still_works(offer, today));
     let missing: Vec<String> = missing.map(ReleasedFeature::line).collect();
     if missing.is_empty() {
         Ok(Completion::Completed)
     } else {
-        Err(format!("missing or different today:\n{}", missing.join("\n")).into())
+        let missing = missing.join("\n");
+        Err(format!("missing or different today, and not in CHANGELOG.md:\n{missing}").into())
     }
+}
+
+/// Whether the changelog's section on what was removed or changed names the feature.
+fn has_step(changelog: &str, offer: &ReleasedFeature) -> bool {
+    let name = match offer.kind {
+        FeatureKind::Flag | FeatureKind::Field => {
+            offer.detail.split(' ').next().unwrap_or_default()
+        }
+        _ => &offer.name,
+    };
+    let section = changelog.split("### Removed and changed names").nth(1);
+    let section = section.and_then(|it| it.split("\n#").next());
+    section.is_some_and(|it| it.contains(&format!("`{name}`")))
 }

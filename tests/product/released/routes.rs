@@ -172,6 +172,9 @@ GET /ui/actions/delete-subject/seen-value
 POST /ui/actions/create-topic?name=made
 POST /ui/actions/delete-topic/made confirmation=made
 GET /ui/sign-in
+GET /ui/oidc/start
+GET /ui/oidc/callback
+GET /ui/oidc/sign-out
 POST /ui/sign-out
 ";
 
