@@ -20,6 +20,9 @@ pub struct ClusterProcesses {
 type SettingsById = Box<dyn Fn(usize) -> BrokerSettings>;
 
 impl ClusterProcesses {
+    /// The `ottla.peer.secret` of a cluster with authentication or ACLs, unless its settings name other keys.
+    pub const PEER_SECRET: &str = "the-secret-of-the-brokers-of-a-test";
+
     /// Starts an empty cluster of Ottla, and waits until all brokers serve clients.
     ///
     /// # Errors
@@ -165,7 +168,7 @@ impl ClusterProcesses {
     fn prepare(&self, number: usize) -> Result<BrokerProcess, String> {
         let settings = (self.settings)(number).with(NODE_ID, &number.to_string());
         let settings = match self.kind {
-            BrokerKind::Ottla => settings
+            BrokerKind::Ottla => with_needed_secret(settings)
                 .with(PEER_LISTENER, &self.listeners[number - 1])
                 .with("ottla.peer.seeds", &self.seeds),
             BrokerKind::Kafka => settings.with(VOTERS, &self.voters()),
@@ -203,4 +206,22 @@ impl ClusterProcesses {
 
 fn peer_address(settings: &BrokerSettings) -> String {
     format!("{}:{}", settings.launch.address(), ports::free_port())
+}
+
+fn with_needed_secret(settings: BrokerSettings) -> BrokerSettings {
+    let has = |end: &str| settings.configs.iter().any(|(key, _)| key.ends_with(end));
+    let is_restricted = [
+        "authorizer.class.name",
+        "sasl.enabled.mechanisms",
+        "ssl.client.auth",
+    ];
+    let has_keys = has("ottla.peer.secret")
+        || settings
+            .get("inter.broker.listener.name")
+            .is_some_and(|it| it.ends_with("SSL"));
+    if is_restricted.into_iter().any(has) && !has_keys {
+        settings.with("ottla.peer.secret", ClusterProcesses::PEER_SECRET)
+    } else {
+        settings
+    }
 }

@@ -10,6 +10,7 @@ use ottla_security::tls::peer::PEER_SECRET_LENGTH_MIN;
 
 use super::address::AddressError;
 use super::key::SettingValueError;
+use super::peers::SHARED_SECRET_ADVICE;
 use super::properties::SyntaxError;
 use super::providers::PlaceholderError;
 use super::raw_setting::{RawSetting, SettingSource, is_quoted};
@@ -198,13 +199,16 @@ pub enum InvalidValueReason {
          cluster secret`"
     )]
     ShortSecret,
-    /// The brokers' port, where clients are secured.
     #[error(
-        "anyone who can connect to the inter-broker port has full access: set ottla.peer.secret on all \
-         brokers (generate it with `ottla cluster secret`), or set ottla.peer.security=plaintext if only \
-         brokers can reach the port"
+        "a cluster with authentication, ACLs or TLS must secure the connections between its brokers too: \
+         {SHARED_SECRET_ADVICE}"
     )]
-    OpenToOthers,
+    SeedsWithoutSecret,
+    #[error(
+        "anyone could join as a broker and bypass authentication and ACLs: remove this setting. If the cluster has \
+         several brokers, {SHARED_SECRET_ADVICE}"
+    )]
+    PlaintextPeers,
     #[error(
         "a controller needs the other nodes: set controller.quorum.voters or controller.quorum.bootstrap.servers"
     )]

@@ -99,7 +99,9 @@ pub use listeners::ListenerConfig;
 pub use log_dirs::CORDON_RULE;
 pub use memory::MemoryLimit;
 pub use observability::ObservabilitySettings;
-pub use peers::{PeerKeys, PeerSecuritySettings, PeerSettings};
+pub use peers::{
+    PeerKeys, PeerSecuritySettings, PeerSettings, SHARED_SECRET_ADVICE, generate_peer_secret,
+};
 pub use print::template;
 pub use providers::{FileReader, PlaceholderError, replace_placeholders};
 pub use raw_setting::SettingSource;

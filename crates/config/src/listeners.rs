@@ -12,7 +12,7 @@ use std::fmt;
 
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::sasl_settings::SaslSettings;
-use ottla_security::tls::TlsSettings;
+use ottla_security::tls::{ClientAuth, TlsSettings};
 
 use super::address::{HostPort, parse_name, parse_named};
 use super::error::{InvalidValueReason, ListenerProblem};
@@ -45,6 +45,15 @@ pub struct ListenerConfig {
 }
 
 impl ListenerConfig {
+    /// Whether clients need SASL or a certificate.
+    pub fn requires_authentication(&self) -> bool {
+        self.sasl.is_some() || self.requires_certificate()
+    }
+
+    pub fn requires_certificate(&self) -> bool {
+        self.tls.as_ref().map(|tls| tls.client_auth) == Some(ClientAuth::Required)
+    }
+
     /// The advertised address, once the listener is bound to a port.
     pub fn advertised(&self, bound_port: u16) -> HostPort {
         let HostPort { host, port } = self.advertised.clone();

@@ -1,11 +1,15 @@
 //! How brokers connect to each other.
+//!
+//! Whoever connects to the inter-broker port as a broker can do everything. A cluster that restricts its clients therefore
+//! authenticates its brokers too, also on loopback. Only `ottla.peer.security=both` suspends that.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::time::Duration;
 
+use ottla_platform::seed::secret_bytes;
 use ottla_replication::TimeoutBounds;
 use ottla_security::principal::Principal;
-use ottla_security::protocol::SecurityProtocol;
 use ottla_security::secret::Secret;
 use ottla_security::tls::peer::PEER_SECRET_LENGTH_MIN;
 
@@ -20,6 +24,11 @@ pub(super) const ADVERTISED: &str = "ottla.peer.advertised";
 pub(super) const SEEDS: &str = "ottla.peer.seeds";
 pub(super) const SECURITY: &str = "ottla.peer.security";
 pub(super) const SECRET: &str = "ottla.peer.secret";
+
+/// What to do if several brokers have to authenticate each other and cannot.
+pub const SHARED_SECRET_ADVICE: &str = "set ottla.peer.secret (OTTLA_PEER_SECRET) to the same value on all brokers; \
+    generate it with `ottla cluster secret`. In a running cluster, also set ottla.peer.security=both until all \
+    brokers have the secret";
 
 /// Settings for the communication between brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,12 +62,12 @@ pub enum PeerSecuritySettings {
 }
 
 impl PeerSecuritySettings {
-    /// Whether every connection between brokers has to be encrypted and authenticated.
-    fn is_encrypted(&self) -> bool {
+    /// Whether no other broker can connect to this one, which therefore has to be alone in its cluster.
+    pub fn generates_secret(&self) -> bool {
         matches!(
             self,
             PeerSecuritySettings::Tls {
-                accepts_plaintext: false,
+                keys: PeerKeys::Generated,
                 ..
             }
         )
@@ -72,6 +81,17 @@ pub enum PeerKeys {
     Secrets(Vec<Secret>),
     /// They have the certificate of the inter-broker listener, or are super users.
     Certificates { super_users: BTreeSet<Principal> },
+    /// A secret that the broker generates when it starts, and that nobody else learns.
+    Generated,
+}
+
+/// A new random value for `ottla.peer.secret`.
+pub fn generate_peer_secret() -> Secret {
+    let mut secret = String::new();
+    for byte in secret_bytes::<32>() {
+        write!(secret, "{byte:02x}").expect("a string takes everything");
+    }
+    Secret::new(secret)
 }
 
 /// `None` if the settings are invalid, which is then in the report. `inter_broker` is the one of the `listeners` that
@@ -95,16 +115,8 @@ pub(super) fn peers(
         // No other broker expects this one at the default port.
         listen.port = 0;
     }
-    let security = security(settings, inter_broker, super_users, report);
-    let is_secured = |listener: &ListenerConfig| listener.protocol != SecurityProtocol::Plaintext;
-    if listeners.iter().any(is_secured) && !listen.is_loopback() {
-        report_open_port(settings, &security, &listen, report);
-    } else if !listen.is_loopback() && !security.is_encrypted() && has_authorizer(settings) {
-        report.warn(format!(
-            "ACLs do not apply to the inter-broker listener, so anyone who can connect to {listen} has full access: \
-             set {SECRET}, or make sure that only brokers can reach this address"
-        ));
-    }
+    let keys = configured_keys(settings, inter_broker, super_users, report);
+    let security = security(settings, keys, listeners, &listen, report);
     let advertised = match settings.text(ADVERTISED) {
         Some(text) => address(ADVERTISED, &text, settings, report)?,
         None if listen.is_wildcard() => HostPort {
@@ -152,54 +164,67 @@ fn address(
         .ok()
 }
 
-fn security(
+fn configured_keys(
     settings: &MergedSettings,
     inter_broker: Option<&ListenerConfig>,
     super_users: BTreeSet<Principal>,
     report: &mut ConfigReport,
-) -> PeerSecuritySettings {
+) -> Option<PeerKeys> {
     let secrets = secrets(settings, report);
-    let keys = if secrets.is_empty() {
+    if secrets.is_empty() {
         let uses_tls = inter_broker.is_some_and(|it| it.protocol.uses_tls());
         uses_tls.then_some(PeerKeys::Certificates { super_users })
     } else {
         Some(PeerKeys::Secrets(secrets))
-    };
-    let mode = settings.text(SECURITY).unwrap_or_default();
-    match keys {
-        Some(keys) if mode != "plaintext" => PeerSecuritySettings::Tls {
-            keys,
-            accepts_plaintext: mode == "both",
-        },
-        None if mode == "both" => {
-            settings.reject(SECURITY, InvalidValueReason::Needs(SECRET), report);
-            PeerSecuritySettings::Plaintext
-        }
-        _ => PeerSecuritySettings::Plaintext,
     }
 }
 
-/// Whoever reaches the brokers' port can do everything, so it must not be open by accident where clients are secured.
-fn report_open_port(
+fn security(
     settings: &MergedSettings,
-    security: &PeerSecuritySettings,
+    keys: Option<PeerKeys>,
+    listeners: &[ListenerConfig],
     listen: &HostPort,
     report: &mut ConfigReport,
-) {
-    match settings.text(SECURITY).as_deref() {
-        _ if security.is_encrypted() => {}
-        Some("auto") => settings.reject(LISTEN, InvalidValueReason::OpenToOthers, report),
-        chosen => report.warn(format!(
-            "{SECURITY}={}: anyone who can connect to {listen} has full access, so make sure that only \
-             brokers can reach this address",
-            chosen.unwrap_or_default()
-        )),
+) -> PeerSecuritySettings {
+    let is_restricted = restricts_clients(settings, listeners);
+    // Records that are encrypted for clients must not cross the network in clear text by accident.
+    let is_encrypted = listeners.iter().any(|it| it.protocol.uses_tls());
+    let needs_keys = is_restricted || is_encrypted && !listen.is_loopback();
+    let mode = settings.text(SECURITY).unwrap_or_default();
+    if needs_keys && mode != "auto" {
+        report.warn(format!(
+            "{SECURITY}={mode}: anyone who can connect to {listen} has full access, so make sure that only \
+             brokers can reach this address"
+        ));
     }
+    let mut reject = |key, why| {
+        settings.reject(key, why, report);
+        None
+    };
+    let keys = match (&*mode, keys) {
+        ("plaintext", _) if is_restricted => reject(SECURITY, InvalidValueReason::PlaintextPeers),
+        ("plaintext", _) => None,
+        (_, Some(keys)) => Some(keys),
+        ("both", None) => reject(SECURITY, InvalidValueReason::Needs(SECRET)),
+        (_, None) if !needs_keys => None,
+        (_, None) if settings.items(SEEDS).is_empty() => Some(PeerKeys::Generated),
+        (_, None) => reject(SEEDS, InvalidValueReason::SeedsWithoutSecret),
+    };
+    keys.map_or(PeerSecuritySettings::Plaintext, |keys| {
+        PeerSecuritySettings::Tls {
+            keys,
+            accepts_plaintext: mode == "both",
+        }
+    })
 }
 
-fn has_authorizer(settings: &MergedSettings) -> bool {
-    let name = settings.text("authorizer.class.name");
-    name.is_some_and(|name| !name.is_empty())
+/// Whether the broker has authentication or ACLs.
+pub(super) fn restricts_clients(settings: &MergedSettings, listeners: &[ListenerConfig]) -> bool {
+    let authorizer = settings.text("authorizer.class.name");
+    authorizer.is_some_and(|name| !name.is_empty())
+        || listeners
+            .iter()
+            .any(ListenerConfig::requires_authentication)
 }
 
 fn secrets(settings: &MergedSettings, report: &mut ConfigReport) -> Vec<Secret> {

@@ -5,7 +5,7 @@
 //! | the addresses in `controller.quorum.voters`, or else in `controller.quorum.bootstrap.servers` | `ottla.peer.seeds` |
 //! | the controller listener; on a node without one, the controllers' port or any free port | `ottla.peer.listener` |
 //! | this node's address among the voters; else the host of its controller or inter-broker listener | `ottla.peer.advertised` |
-//! | PLAINTEXT on both the controller listener and the inter-broker listener | `ottla.peer.security=plaintext` |
+//! | PLAINTEXT on both the controller listener and the inter-broker listener, without authentication or ACLs | `ottla.peer.security=plaintext` |
 //!
 //! The inter-broker port carries what both of Kafka's listeners carry, so it is never less secure than either of them.
 
@@ -15,7 +15,7 @@ use super::address::HostPort;
 use super::error::{ConfigProblem, InvalidValueReason};
 use super::existing_directory::ExistingDirectory;
 use super::listeners::{ControllerListener, ListenerConfig};
-use super::peers::{ADVERTISED, LISTEN, SECRET, SECURITY, SEEDS};
+use super::peers::{ADVERTISED, LISTEN, SECRET, SECURITY, SEEDS, restricts_clients};
 use super::providers::ConfigProviders;
 use super::raw_setting::RawSetting;
 use super::report::ConfigReport;
@@ -230,6 +230,7 @@ fn needed_security(settings: &MergedSettings, node: &QuorumNode<'_>) -> NeededSe
         .find(is_secured)
     {
         Some(protocol) => NeededSecurity::Secret(protocol),
+        None if restricts_clients(settings, node.listeners) => NeededSecurity::Configured,
         None if node.listeners.iter().any(|it| is_secured(&it.protocol)) => {
             NeededSecurity::Plaintext
         }

@@ -80,14 +80,17 @@ fn recovery_keeps_stored_records_acls_and_transactions_despite_interruptions() {
         broker.kill();
     }
     cluster.brokers()[0].spawn().expect("it runs");
+    let recover = || {
+        recover_majority(&cluster, "2,3").env("OTTLA_PEER_SECRET", ClusterProcesses::PEER_SECRET)
+    };
     let plan = until("the survivor responds", SETTLED_WITHIN, || {
-        let plan = recover_majority(&cluster, "2,3").arg("--dry-run").run();
+        let plan = recover().arg("--dry-run").run();
         (plan.code == Some(0)).then_some(plan)
     });
     plan.expect_text("stays offline: the object store ends at offset")
         .expect_text("but the surviving replica ends at offset 1050")
         .expect_text("plain-0 has a transaction that has been open since offset 10");
-    complete_despite_interruptions(|| recover_majority(&cluster, "2,3").arg("--yes"));
+    complete_despite_interruptions(|| recover().arg("--yes"));
     cluster.brokers()[0]
         .wait_until_responding()
         .expect("it serves clients");

@@ -8,19 +8,27 @@ use std::time::Duration;
 use ottla_client::admin::NewTopic;
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_tests::client::{connect_to, end_offsets};
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool, wait};
+use ottla_tests::{
+    BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool, standalone_cases,
+    wait,
+};
 use tokio::runtime::Runtime;
 
 use crate::product::security::authority::Authority;
 use crate::product::security::running_cluster::is_in_sync;
 use crate::product::security::steady_writer::{TOPIC, write};
 
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const OLD: &str = "bQ3kXv9sYtR7wLm2Zc8dPf5hJn6gTa4e";
 const NEW: &str = "uE1rOi0pAq9wSl8dKf7jHg6yZt5xCv4b";
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
 const LOGGED_WITHIN: Duration = Duration::from_secs(10);
 
 pub(crate) fn add_to(suite: &mut Suite) {
+    standalone_cases!(suite;
+        a_single_broker_with_acls_admits_only_brokers_that_were_given_its_secret,
+        brokers_with_acls_and_no_secret_do_not_start,
+    );
     suite
         .case(
             "a_running_cluster_is_encrypted_and_gets_another_secret",
@@ -38,6 +46,70 @@ pub(crate) fn add_to(suite: &mut Suite) {
                 }
             },
         );
+}
+
+fn enable_acls(broker: &mut BrokerProcess) {
+    broker.set_config("authorizer.class.name", AUTHORIZER);
+    broker.set_config("super.users", "User:ANONYMOUS");
+}
+
+fn a_single_broker_with_acls_admits_only_brokers_that_were_given_its_secret() {
+    let cluster = ClusterProcesses::stopped(2, BrokerSettings::quick()).expect("there is room");
+    let seed = cluster.peer_listener(0).to_owned();
+    let mut brokers = cluster.into_brokers();
+    let (mut second, mut first) = (brokers.remove(1), brokers.remove(0));
+    enable_acls(&mut first);
+    first.set_config("ottla.peer.seeds", "");
+    first.start_again().expect("it needs no secret");
+
+    second.set_config("ottla.peer.seeds", &seed);
+    second.spawn().expect("it runs");
+    let log = wait::until(
+        "the second broker has tried to join",
+        IN_SYNC_WITHIN,
+        || {
+            let log = second.log();
+            (log.contains("has not joined") || log.contains("for an existing cluster"))
+                .then_some(log)
+        },
+    );
+    assert!(
+        !log.contains("for an existing cluster"),
+        "it has joined: {log}"
+    );
+    second.kill();
+
+    for broker in [&mut first, &mut second] {
+        broker.set_config("ottla.peer.secret", OLD);
+    }
+    first.restart().expect("it starts again");
+    second.start_again().expect("it joins");
+}
+
+fn brokers_with_acls_and_no_secret_do_not_start() {
+    let mut cluster = ClusterProcesses::start(3, BrokerSettings::quick()).expect("they start");
+    let seeds = cluster.peer_listener(1).to_owned();
+    let first = &mut cluster.brokers()[0];
+    first.terminate().expect("it stops");
+    enable_acls(first);
+    let directory = first.data_directory();
+    let identity = || ["meta.properties", "generation"].map(|it| fs::read(directory.join(it)).ok());
+    let before = identity();
+    for (seeds, cause) in [(&*seeds, "ottla.peer.seeds="), ("", "also has broker 2")] {
+        first.set_config("ottla.peer.seeds", seeds);
+        first.start_again().expect_err("the broker needs a secret");
+        first.kill();
+        let log = first.log_since_start();
+        assert!(
+            log.contains(cause) && log.contains("set ottla.peer.secret"),
+            "{log}"
+        );
+        assert_eq!(identity(), before);
+        assert!(directory.join(".clean_shutdown").exists());
+    }
+    first.set_config("ottla.peer.secret", OLD);
+    first.set_config("ottla.peer.security", "both");
+    first.start_again().expect("it rejoins the others");
 }
 
 fn switched_over() {

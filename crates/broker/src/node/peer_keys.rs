@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ottla_config::{Config, PeerKeys, PeerSecuritySettings};
+use ottla_config::{Config, PeerKeys, PeerSecuritySettings, generate_peer_secret};
 use ottla_replication::transport::PeerSecurity;
 use ottla_security::tls::TlsError;
 use ottla_security::tls::peer::PeerTls;
@@ -57,6 +57,7 @@ fn peer_tls(
 ) -> Result<PeerTls, TlsError> {
     match keys {
         PeerKeys::Secrets(secrets) => PeerTls::with_secrets(secrets),
+        PeerKeys::Generated => PeerTls::with_secrets(&[generate_peer_secret()]),
         PeerKeys::Certificates { super_users } => {
             listener_keys.peer_tls(&config.inter_broker_listener, super_users.clone())
         }

@@ -97,6 +97,13 @@ pub fn recover_majority(
     applies: bool,
 ) -> BoxFuture<'_, Result<MajorityPlan, String>> {
     Box::pin(async move {
+        if config.peers.security.generates_secret() {
+            return Err(
+                "these settings have no ottla.peer.secret: run the command with the settings and the environment of \
+                 the surviving broker. A broker that runs without a secret is alone, and has no majority to recover"
+                    .to_owned(),
+            );
+        }
         let keys = ListenerKeys::load(config).map_err(|error| error.to_string())?;
         let security = peer_security(config, &keys).map_err(|error| error.to_string())?;
         let mut address = config.peers.listen.clone();

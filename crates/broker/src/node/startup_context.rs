@@ -15,7 +15,7 @@ use ottla_broker_state::shard::{ShardHandle, ShardLogError, ShardRequestQueue, r
 use ottla_broker_state::share::ShareService;
 use ottla_broker_state::tiering::TieredStorage;
 use ottla_broker_state::transactions::TransactionService;
-use ottla_config::{Config, HostPort};
+use ottla_config::{Config, HostPort, SHARED_SECRET_ADVICE};
 use ottla_http_client::HttpError;
 use ottla_metadata::config::{GroupConfigDefaults, InvalidDefault, TopicConfigDefaults};
 use ottla_metadata::machine::MetadataStateMachine;
@@ -52,6 +52,12 @@ pub enum StartError {
          the container images, or choose another directory"
     )]
     NotWritable(io::Error),
+    /// A secret that this broker generates would cut it off from the others.
+    #[error(
+        "a cluster with authentication, ACLs or TLS must secure the connections between its brokers too, and \
+         {0}: {SHARED_SECRET_ADVICE}"
+    )]
+    NotAlone(String),
     /// Keys or certificates of a listener cannot be used.
     #[error("listener {listener}: {source}")]
     Tls { listener: String, source: TlsError },

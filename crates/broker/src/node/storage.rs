@@ -76,24 +76,10 @@ impl NodeStorage {
         (listener, advertised): (Listener, &HostPort),
         subsystems: &mut Subsystems,
     ) -> Result<(NodeStorage, JoinSet<()>), StartError> {
-        let (mut meta, is_new) =
+        let (meta, is_new) =
             read_or_create_identity(context, &disk, (&listener, advertised)).await?;
-        let (state_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
-        let (options, others) = options_of_directories(context);
-        let opening = blocking(move || {
-            let directory = LogDir::open(Arc::clone(&disk), &config.data_dir, options)?;
-            let directories = LogDirSet::open(directory, others, &config.lost_dirs)?;
-            for directory in directories.iter() {
-                directory.set_background_rate(config.log.background_bytes_per_second);
-            }
-            warn_about_replicas(&directories, config.replicas_max);
-            // The start is only counted once the directory is locked against other processes.
-            meta.starts += 1;
-            meta.write(&*disk, &config.data_dir)?;
-            let names = directories.first().log_names()?;
-            Ok::<_, StartError>((meta, directories, names))
-        });
-        let (meta, directories, names) = opening.await??;
+        let state_disk = Arc::clone(&disk);
+        let (meta, directories, names) = open_directories(context, disk, meta).await?;
         let closing = directories.clone();
         subsystems.started("log directory", async move {
             blocking(move || closing.close()).await?
@@ -175,6 +161,57 @@ impl NodeStorage {
             metadata,
         };
         Ok((storage, scrubbing))
+    }
+}
+
+/// Opens the log directories and counts the start. Also returns the names of the logs in the first directory.
+async fn open_directories(
+    context: &mut StartupContext,
+    disk: Arc<dyn Disk>,
+    mut meta: DirectoryMeta,
+) -> Result<(DirectoryMeta, LogDirSet, Vec<String>), StartError> {
+    let (options, others) = options_of_directories(context);
+    let (first_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
+    let first = blocking(move || LogDir::open(first_disk, &config.data_dir, options)).await??;
+    if context.config.peers.security.generates_secret()
+        && let Err(error) = check_is_alone(context, &first).await
+    {
+        blocking(move || first.close()).await??;
+        return Err(error);
+    }
+    let config = Arc::clone(&context.config);
+    let opening = blocking(move || {
+        let directories = LogDirSet::open(first, others, &config.lost_dirs)?;
+        for directory in directories.iter() {
+            directory.set_background_rate(config.log.background_bytes_per_second);
+        }
+        warn_about_replicas(&directories, config.replicas_max);
+        // The start is only counted once the directory is locked against other processes.
+        meta.starts += 1;
+        meta.write(&*disk, &config.data_dir)?;
+        let names = directories.first().log_names()?;
+        Ok((meta, directories, names))
+    });
+    opening.await?
+}
+
+/// Checks that the first log directory knows no other broker, whether that has registered yet or not.
+async fn check_is_alone(context: &StartupContext, first: &LogDir) -> Result<(), StartError> {
+    let me = context.config.node_id;
+    let groups = RaftGroups::new(me, first.clone(), Arc::clone(&context.clock), None);
+    let Some(logged) = read_logged_metadata(&groups).await else {
+        let why = "this broker's metadata log, which lists them, cannot be read";
+        return Err(StartError::NotAlone(why.to_owned()));
+    };
+    let initial = read_bootstrap_state(first.meta())?.into_iter();
+    let initial = initial.flat_map(|it| it.brokers).map(|it| it.node_id());
+    let unregistered = initial.filter(|it| !logged.was_ever_registered(*it));
+    let mut brokers = logged.brokers().map(|it| it.id).chain(unregistered);
+    match brokers.find(|it| *it != me) {
+        Some(other) => Err(StartError::NotAlone(format!(
+            "this broker's cluster also has broker {other}"
+        ))),
+        None => Ok(()),
     }
 }
 

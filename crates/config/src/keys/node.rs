@@ -434,9 +434,10 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("auto"),
         SettingValidator::OneOf(&["auto", "both", "plaintext"]),
         "Whether connections between brokers are encrypted and authenticated. The value auto secures them if \
-         ottla.peer.secret is set or the inter-broker listener uses TLS. The value named both accepts secured \
-         and plaintext connections; use it while you enable encryption on a running cluster. The value plaintext \
-         disables encryption and authentication.",
+         ottla.peer.secret is set or the inter-broker listener uses TLS, and a cluster with authentication or ACLs \
+         needs one of the two. The value named both accepts secured and plaintext connections; use it only while you \
+         secure a running cluster. The value plaintext disables encryption and authentication, and is rejected if \
+         the broker has authentication or ACLs.",
     ),
     SettingDefinition::new(
         "ottla.peer.secret",
@@ -445,6 +446,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::Any,
         "The shared secret that brokers use to authenticate each other. It must be the same on all brokers and \
          have at least 32 random characters. To rotate it, list the old and new secrets separated by a comma: a \
-         broker authenticates itself with the first secret, and accepts any listed secret from other brokers.",
+         broker authenticates itself with the first secret, and accepts any listed secret from other brokers. A broker \
+         that needs a secret, has no seeds and is alone in its cluster generates one.",
     ),
 ];

@@ -3,7 +3,7 @@
 use ottla_security::principal::Principal;
 use ottla_security::secret::Secret;
 
-use super::{built, rejected, set};
+use super::{assert_one_contains, built, rejected, set};
 use crate::peers::{PeerKeys, PeerSecuritySettings};
 
 const REMOTE: &str = "ottla.peer.listener=10.0.0.1:9093";
@@ -63,59 +63,43 @@ fn secrets_that_are_missing_or_short_are_refused() {
     );
 }
 
-#[test]
-fn the_port_of_brokers_is_not_left_open_beside_secured_clients() {
-    let sasl = [
+const SEEDS: &str = "ottla.peer.seeds=127.0.0.1:9093";
+const RESTRICTIONS: [&[&str]; 3] = [
+    &[
         "listeners=SASL_PLAINTEXT://a:1",
         "sasl.enabled.mechanisms=SCRAM-SHA-512",
-    ];
-    assert_eq!(security(&sasl), PeerSecuritySettings::Plaintext);
-    let remote = [&sasl[..], &[REMOTE]].concat();
-    assert_eq!(
-        rejected(set(&remote)),
-        [
-            "ottla.peer.listener=10.0.0.1:9093 (flag --set): anyone who can connect to the inter-broker port has \
-             full access: set ottla.peer.secret on all brokers (generate it with `ottla cluster secret`), or set \
-             ottla.peer.security=plaintext if only brokers can reach the port"
-        ]
-    );
-    // The listener that brokers would use is not the only one that counts.
-    let mixed = [
-        "listeners=PLAINTEXT://a:1,SASL_SSL://a:2",
+    ],
+    &["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
+    &[
+        "listeners=PLAINTEXT://a:1,SSL://a:2",
         "ssl.keystore.location=/k",
-    ];
-    let mixed = [&mixed[..], &sasl[1..], &[REMOTE]].concat();
-    assert_eq!(rejected(set(&mixed)).len(), 1);
+        "ssl.truststore.location=/t",
+        "ssl.client.auth=required",
+    ],
+];
+
+#[test]
+fn a_cluster_with_authentication_or_acls_authenticates_its_brokers() {
     let secret = format!("ottla.peer.secret={SECRET}");
-    let switching = [&remote[..], &["ottla.peer.security=both", &secret]].concat();
-    assert_eq!(
-        built(set(&switching)).warnings,
-        [
-            "ottla.peer.security=both: anyone who can connect to 10.0.0.1:9093 has full access, so make sure that \
-             only brokers can reach this address"
-        ]
-    );
-    let built = built(set(
-        &[&remote[..], &["ottla.peer.security=plaintext"]].concat()
-    ));
-    assert_eq!(built.config.peers.security, PeerSecuritySettings::Plaintext);
-    assert_eq!(
-        built.warnings,
-        [
-            "ottla.peer.security=plaintext: anyone who can connect to 10.0.0.1:9093 has full access, so make sure \
-             that only brokers can reach this address"
-        ]
-    );
+    for restriction in RESTRICTIONS {
+        let with = |more: &[&str]| set(&[restriction, more].concat());
+        assert!(security(restriction).generates_secret());
+        assert_one_contains(&rejected(with(&[SEEDS])), "set ottla.peer.secret");
+        let plaintext = with(&[&secret, "ottla.peer.security=plaintext"]);
+        assert_one_contains(&rejected(plaintext), "remove this setting");
+        let shared = built(with(&[SEEDS, &secret])).config.peers.security;
+        assert_eq!(shared, with_secrets(&[SECRET], false));
+        let switching = built(with(&[SEEDS, &secret, "ottla.peer.security=both"]));
+        assert_one_contains(&switching.warnings, "127.0.0.1:9093 has full access");
+    }
 }
 
 #[test]
-fn acls_beside_an_open_inter_broker_port_cause_a_warning() {
-    let acls = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let warnings = built(set(&[acls, REMOTE])).warnings;
-    assert!(
-        warnings[0].starts_with("ACLs do not apply to the inter-broker listener"),
-        "{warnings:?}"
-    );
-    let secret = format!("ottla.peer.secret={SECRET}");
-    assert!(built(set(&[acls, REMOTE, &secret])).warnings.is_empty());
+fn records_that_are_encrypted_for_clients_cross_no_network_in_clear_text_by_accident() {
+    let mixed = ["listeners=PLAINTEXT://a:1,SSL://a:2", TLS[1], SEEDS];
+    assert_eq!(security(&mixed), PeerSecuritySettings::Plaintext);
+    let remote = [&mixed[..], &[REMOTE]].concat();
+    assert_one_contains(&rejected(set(&remote)), "set ottla.peer.secret");
+    let chosen = [&remote[..], &["ottla.peer.security=plaintext"]].concat();
+    assert_eq!(security(&chosen), PeerSecuritySettings::Plaintext);
 }

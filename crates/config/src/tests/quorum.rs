@@ -90,6 +90,18 @@ fn a_secured_controller_listener_never_becomes_plaintext() {
 }
 
 #[test]
+fn plaintext_between_kafkas_nodes_does_not_bypass_acls() {
+    let acls =
+        "KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let sasl = "KAFKA_LISTENERS=PLAINTEXT://:9092,SASL_PLAINTEXT://:9094,CONTROLLER://:9093 \
+                KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512";
+    assert_one_contains(
+        &rejected(node(&[VOTERS, COMBINED, sasl, acls])),
+        "OTTLA_PEER_SECRET",
+    );
+}
+
+#[test]
 fn a_directory_from_before_the_translation_keeps_its_peers() {
     let variables = [VOTERS, COMBINED, LISTENERS].join(" ");
     let meta = ("/data/meta.properties", "node.id=2");

@@ -4,7 +4,6 @@
 use std::net::{IpAddr, SocketAddr};
 
 use ottla_config::{Config, HttpAccessSetting, ListenerConfig};
-use ottla_security::tls::ClientAuth;
 
 use super::application::HttpConnection;
 
@@ -24,18 +23,17 @@ pub enum HttpAccess {
 impl HttpAccess {
     /// `bound` has the addresses of the Kafka listeners.
     pub fn new(config: &Config, bound: Vec<IpAddr>) -> HttpAccess {
-        let needs_certificate = |listener: &ListenerConfig| {
-            listener.tls.as_ref().map(|tls| tls.client_auth) == Some(ClientAuth::Required)
-        };
         let listeners = config.listeners.iter();
-        let mut secured = listeners.filter(|it| it.sasl.is_some() || needs_certificate(it));
+        let mut secured = listeners.filter(|it| it.requires_authentication());
         match config.http.access {
             HttpAccessSetting::Anonymous => HttpAccess::Anonymous,
             HttpAccessSetting::Authenticated => HttpAccess::Authenticated,
             HttpAccessSetting::Auto if secured.clone().next().is_none() => {
                 HttpAccess::AnonymousAt(bound)
             }
-            HttpAccessSetting::Auto if secured.all(needs_certificate) => HttpAccess::Certified,
+            HttpAccessSetting::Auto if secured.all(ListenerConfig::requires_certificate) => {
+                HttpAccess::Certified
+            }
             HttpAccessSetting::Auto => HttpAccess::Authenticated,
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::loggers::Loggers;
-use ottla_config::{Config, Flags, Sources};
+use ottla_config::{Config, Flags, PeerSecuritySettings, Sources};
 use ottla_job_runner::JobService;
 use ottla_platform::disk::Disk;
 use ottla_platform::seed::Random;
@@ -165,6 +165,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
                 // Tenants need an authorizer.
                 "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                 "super.users=User:ANONYMOUS",
+                "ottla.peer.secret=only-for-the-check-of-these-settings",
             ]
             .map(str::to_owned),
         );
@@ -201,6 +202,8 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         set.extend(workload::BACKUP_SETTINGS.map(str::to_owned));
     }
     let mut config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
+    // TLS has randomness that does not follow from the seed.
+    config.peers.security = PeerSecuritySettings::Plaintext;
     if let Some(bytes) = swarm.memory_budget_bytes {
         config.log.memory_budget_bytes = bytes;
     }

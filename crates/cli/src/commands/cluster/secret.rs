@@ -1,9 +1,7 @@
 //! `ottla cluster secret`.
 
-use std::fmt::Write as _;
-
 use clap::Args;
-use ottla_platform::seed::secret_bytes;
+use ottla_config::generate_peer_secret;
 
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -21,12 +19,8 @@ pub(crate) struct SecretArgs {}
 
 impl SecretArgs {
     pub(super) fn run(self) -> Result<(), CommandError> {
-        let mut secret = String::new();
-        for byte in secret_bytes::<32>() {
-            write!(secret, "{byte:02x}").expect("a string takes everything");
-        }
         let mut output = Output::new();
-        output.line(&secret)?;
+        output.line(generate_peer_secret().expose())?;
         output.finish()?;
         Ok(())
     }

@@ -11,6 +11,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use ottla_client::Address;
+use ottla_security::secret::Secret;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::health;
@@ -44,6 +45,8 @@ pub(super) struct ClusterPlan {
     pub(super) settings: Vec<String>,
     /// The environment variables that the brokers do not inherit.
     pub(super) hidden_variables: Vec<OsString>,
+    /// The brokers need it if the settings enable authentication or ACLs.
+    pub(super) peer_secret: Secret,
 }
 
 pub(super) struct DevBroker {
@@ -101,6 +104,7 @@ impl ClusterPlan {
             command.env_remove(name);
         }
         let process = command
+            .env("OTTLA_PEER_SECRET", self.peer_secret.expose())
             .args(["serve", "--stop-at-end-of-input"])
             .args(["--node-id", &id.to_string()])
             .args(["--listen", &address(ports.clients)])

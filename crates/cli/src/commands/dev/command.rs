@@ -99,6 +99,7 @@ impl DevArgs {
             ports: Vec::from_iter((0..count).map(|it| self.ports(it))),
             settings: self.settings(if has_schemas { &[] } else { &self.apply }),
             hidden_variables: Vec::new(),
+            peer_secret: ottla_config::generate_peer_secret(),
         };
         check_ports(&plan).await?;
         let is_new = self.check_directory(&plan)?;

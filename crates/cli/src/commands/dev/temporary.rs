@@ -145,6 +145,7 @@ impl TemporaryCluster {
             ports,
             settings: defaults.chain(options.settings.iter().cloned()).collect(),
             hidden_variables: variables.filter(can_change_settings).collect(),
+            peer_secret: ottla_config::generate_peer_secret(),
         };
         Ok(TemporaryCluster {
             plan,
