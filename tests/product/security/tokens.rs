@@ -4,11 +4,12 @@ use std::fs;
 
 use ottla_tests::broker::ottla_program;
 use ottla_tests::registry::RegistryClient;
-use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool};
-use serde_json::json;
+use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
+use serde_json::{Value, json};
 
 use crate::product::security::authorization_server::{now, shared};
 use crate::product::security::clients::{self, Credentials};
+use crate::product::security::settings;
 use crate::product::security::steady_writer::{Writer, secured_config};
 
 pub(crate) fn add_to(suite: &mut Suite) {
@@ -29,6 +30,25 @@ pub(crate) fn add_to(suite: &mut Suite) {
     suite.case("the_authorization_server_gets_another_key", replaced_key);
     suite.case("the_command_line_has_tokens", command_line);
     suite.case("the_registry_takes_access_tokens", registry);
+    standalone_cases!(suite; a_token_whose_groups_are_elsewhere_is_rejected);
+}
+
+fn a_token_whose_groups_are_elsewhere_is_rejected() {
+    let settings = settings().with("ottla.sasl.oauthbearer.groups.claim.name", "groups");
+    let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
+    let with = |claim| {
+        let header = format!("Authorization: Bearer {}", shared().token(&[claim]));
+        RegistryClient::of(&broker).with(&header)
+    };
+    with(("groups", json!(["contractors"]))).get("/topics");
+    with(("_claim_names", json!({"address": "src1"}))).get("/topics");
+    for claim in [
+        ("_claim_names", json!({"groups": "src1"})),
+        ("hasgroups", json!(true)),
+    ] {
+        let message = with(claim).fail("GET /topics", &Value::Null, 401);
+        assert!(message.contains("limit the groups"), "{message}");
+    }
 }
 
 fn registry(broker: &BrokerProcess) {

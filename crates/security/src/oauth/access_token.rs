@@ -133,6 +133,9 @@ fn groups(claims: &Claims, rules: &TokenRules) -> Result<Option<Vec<String>>, To
     let Some(claim) = &rules.groups_claim else {
         return Ok(Some(Vec::new()));
     };
+    if has_groups_elsewhere(claims, claim) {
+        return Err(TokenError::GroupsElsewhere(claim.clone()));
+    }
     let principal = |group: &Value| {
         let name = group.as_str().filter(|name| !name.is_empty());
         name.map(|name| format!("Group:{name}"))
@@ -147,6 +150,21 @@ fn groups(claims: &Claims, rules: &TokenRules) -> Result<Option<Vec<String>>, To
             .map(Some),
         Some(group) => Ok(Some(vec![principal(group)?])),
     }
+}
+
+/// Whether the token only refers to the claim with the groups (OpenID Connect Core, 5.6.2). Taking that for no groups would
+/// let the user escape the ACLs that deny a group. Entra ID also has the shorter form `hasgroups`.
+fn has_groups_elsewhere(claims: &Claims, path: &str) -> bool {
+    let is_on_path = |name: &String| {
+        let rest = path.strip_prefix(name.as_str());
+        rest.is_some_and(|it| it.is_empty() || it.starts_with('.'))
+    };
+    let referred = claims.get("_claim_names").and_then(Value::as_object);
+    referred.is_some_and(|it| it.keys().any(is_on_path))
+        || path == "groups"
+            && claims
+                .get("hasgroups")
+                .is_some_and(|it| it == true || it == "true")
 }
 
 /// Finds a claim by a path such as `realm_access.roles`. Names can contain dots themselves, and longer ones come first.

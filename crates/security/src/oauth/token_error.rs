@@ -24,6 +24,11 @@ pub enum TokenError {
     Algorithm,
     #[error("the token's `{0}` claim is missing or has the wrong type")]
     Claim(String),
+    #[error(
+        "the token does not list the user's groups, but says that its `{0}` claim is elsewhere: limit the groups \
+         that the identity provider puts into tokens, for example to those that are assigned to the application"
+    )]
+    GroupsElsewhere(String),
     #[error("the token lacks the scope `{0}`")]
     Scope(String),
     #[error("the token has expired")]
