@@ -181,11 +181,13 @@ ottla.initial.definitions=/etc/ottla/chart/initial.toml
 {{- end }}
 {{- end }}
 
-{{/* The settings with which `ottla` commands in a broker's pod connect. They authenticate as the first user. */}}
+{{/*
+The settings with which `ottla` commands in the chart's pods connect, apart from the address. They authenticate as the first user,
+whose password stays in the environment, because every user of a node can read the arguments of a process.
+*/}}
 {{- define "ottla.clientProperties" -}}
 config.providers=env
 config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
-bootstrap.servers=${env:POD}.{{ include "ottla.name" . }}-brokers.{{ .Release.Namespace }}.svc:9092
 security.protocol={{ include "ottla.protocol" . }}
 {{- if .Values.tls.secretName }}
 schema.registry.url=https://{{ include "ottla.host" . }}:9680

@@ -8,6 +8,10 @@ metadata:
   annotations: {argocd.argoproj.io/sync-options: PruneLast=true}
 data:
   client.properties: |
+    bootstrap.servers=${env:POD}.{{ include "ottla.name" . }}-brokers.{{ .Release.Namespace }}.svc:9092
+    {{- include "ottla.clientProperties" . | nindent 4 }}
+  users.properties: |
+    bootstrap.servers={{ include "ottla.host" . }}:9092
     {{- include "ottla.clientProperties" . | nindent 4 }}
   {{- range $id := until (int .Values.replicas) }}
   {{ include "ottla.name" $ }}-{{ $id }}.properties: |

@@ -26,20 +26,13 @@ spec:
         - create
         - --replace
         - --password-file=/etc/ottla/user/password
-        - --bootstrap-server={{ include "ottla.host" $ }}:9092
-        - --property=security.protocol={{ include "ottla.protocol" $ }}
-        - --property=sasl.mechanism=SCRAM-SHA-512
-        - --property=sasl.username=$(ADMIN)
-        - --property=sasl.password=$(ADMIN_PASSWORD)
-        {{- if $hasCa }}
-        - --property=ssl.ca.location=/etc/ottla/tls/ca.crt
-        {{- end }}
+        - --command-config=/etc/ottla/chart/users.properties
         - --
         - $(USERNAME)
       env:
-        - name: ADMIN
+        - name: OTTLA_FOUNDING_USER
           valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: username}}
-        - name: ADMIN_PASSWORD
+        - name: OTTLA_FOUNDING_PASSWORD
           valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: password}}
         - name: USERNAME
           valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: username}}
@@ -47,12 +40,15 @@ spec:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
       volumeMounts:
+        - {name: settings, mountPath: /etc/ottla/chart, readOnly: true}
         - {name: user-{{ $number }}, mountPath: /etc/ottla/user, readOnly: true}
         {{- if $hasCa }}
         - {name: ca, mountPath: /etc/ottla/tls, readOnly: true}
         {{- end }}
     {{- end }}
   volumes:
+    - name: settings
+      configMap: {name: {{ include "ottla.settingsName" . }}}
     {{- range $number, $secret := .Values.auth.userSecretNames }}
     - name: user-{{ $number }}
       secret: {secretName: {{ quote $secret }}}
@@ -61,6 +57,6 @@ spec:
     - name: ca
       secret:
         secretName: {{ quote .Values.tls.secretName }}
-        items: [{key: {{ quote .Values.tls.caKey }}, path: ca.crt}]
+        items: [{key: {{ quote .Values.tls.caKey }}, path: {{ quote .Values.tls.caKey }}}]
     {{- end }}
 {{- end }}

@@ -4,6 +4,7 @@ mod acls;
 mod authority;
 mod authorization_server;
 mod certificates;
+mod chart;
 mod clients;
 mod delegation_tokens;
 mod http;
@@ -76,6 +77,7 @@ pub(crate) fn suite() -> Suite {
     tokens::add_to(&mut suite);
     delegation_tokens::add_to(&mut suite);
     http::add_to(&mut suite);
+    chart::add_to(&mut suite);
     suite
 }
 
