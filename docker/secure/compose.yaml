@@ -5,7 +5,7 @@
 #   ottla topic list --command-config docker/secure/keys/admin.properties
 #
 # See docker/compose.yaml for what both have in common. Here clients of this machine connect to localhost:29092,
-# localhost:29093 and localhost:29094, and the HTTP ports are 29680, 29681 and 29682.
+# localhost:29093 and localhost:29094, and the HTTPS ports are 29680, 29681 and 29682.
 
 x-broker: &broker
   image: ${OTTLA_IMAGE:-ottla}
@@ -21,8 +21,6 @@ x-environment: &environment
   OTTLA_SSL_KEYSTORE_LOCATION: /etc/ottla/broker.pem
   OTTLA_SSL_TRUSTSTORE_LOCATION: /etc/ottla/authority.pem
   OTTLA_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-  # The HTTP ports are published only on this machine, but a broker sees those connections as remote.
-  OTTLA_HTTP_PLAINTEXT_PASSWORDS: "true"
   # It has TLS, so its certificate is also that by which brokers know each other on 9093.
   OTTLA_INTER_BROKER_LISTENER_NAME: INSIDE
   OTTLA_PEER_LISTENER: ":9093"

@@ -72,7 +72,7 @@ impl Config {
         let observability = super::observability::observability(&settings, &mut report);
         let tiering = super::tiering::tiering(&mut settings, &mut report);
         let cluster_id = node::cluster_id(&settings, tiering.is_some(), &mut report);
-        let http = super::http::http_settings(&settings, &listeners, &mut report);
+        let http = super::http::http_settings(&mut settings, &listeners, &mut report);
         let network = network(&settings, &mut report);
         let security = security(&settings, &mut report);
         let groups = groups(&settings, &mut report);

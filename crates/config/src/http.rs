@@ -9,6 +9,7 @@ use ottla_security::tls::TlsSettings;
 use super::address::HostPort;
 use super::error::InvalidValueReason;
 use super::listener_settings::ListenerSettings;
+use super::listeners::ListenerConfig;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 use super::tls::tls_settings;
@@ -16,13 +17,16 @@ use super::tls::tls_settings;
 pub use ottla_metadata::image::HTTP_LISTENER;
 
 const ADDRESS: &str = "ottla.http.address";
+const PLAINTEXT_PASSWORDS: &str = "ottla.http.plaintext.passwords";
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpSettings {
     /// `ottla.http.address`; empty if the port is disabled.
     pub addresses: Vec<HttpAddress>,
-    /// If an address is encrypted.
+    /// If an address begins with `https://`.
     pub tls: Option<TlsSettings>,
+    /// Whether `listener.name.http.ssl.client.auth` is set.
+    pub has_own_client_auth: bool,
     /// `ottla.http.access`.
     pub access: HttpAccessSetting,
     /// `ottla.http.authentication`: whether the metrics are protected like the other paths.
@@ -65,27 +69,33 @@ pub enum HttpAccessSetting {
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpAddress {
     pub bind: HostPort,
-    pub is_encrypted: bool,
+    pub encryption: HttpEncryption,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum HttpEncryption {
+    None,
+    /// The address begins with `https://`, and uses [`HttpSettings::tls`].
+    Own,
+    /// The address has no scheme, and would be the only way to read records there in clear text. Other machines therefore
+    /// need TLS, with the settings of the listener with this name.
+    OfListener(String),
 }
 
 pub(super) fn http_settings(
-    settings: &MergedSettings,
-    listeners: &[crate::ListenerConfig],
+    settings: &mut MergedSettings,
+    listeners: &[ListenerConfig],
     report: &mut ConfigReport,
 ) -> HttpSettings {
-    let mut addresses = Vec::new();
-    for (is_encrypted, address) in address_items(settings) {
-        match HostPort::parse(&address) {
-            Ok(bind) => addresses.push(HttpAddress { bind, is_encrypted }),
-            Err(error) => settings.reject(ADDRESS, error, report),
-        }
-    }
+    let addresses = addresses(settings, listeners, report);
+    let settings = &*settings;
     let own = ListenerSettings::new(settings, HTTP_LISTENER);
     let tls = uses_tls(settings).then(|| tls_settings(own, SecurityProtocol::Ssl, report));
     let size = |name| usize::try_from(settings.number(name)).unwrap_or(usize::MAX);
     HttpSettings {
         addresses,
         tls: tls.flatten(),
+        has_own_client_auth: own.has_own("ssl.client.auth"),
         access: match settings.text("ottla.http.access").as_deref() {
             Some("anonymous") => HttpAccessSetting::Anonymous,
             Some("authenticated") => HttpAccessSetting::Authenticated,
@@ -93,7 +103,7 @@ pub(super) fn http_settings(
         },
         metrics_need_user: settings.text("ottla.http.authentication").as_deref() != Some("none"),
         hosts: settings.items("ottla.http.hosts"),
-        takes_plaintext_passwords: settings.boolean("ottla.http.plaintext.passwords"),
+        takes_plaintext_passwords: settings.boolean(PLAINTEXT_PASSWORDS),
         session_ms: settings.number("ottla.http.session.ms"),
         open_id: super::open_id::open_id_settings(settings, listeners, report),
         gateway_url: gateway_url(settings, report),
@@ -111,6 +121,56 @@ pub(super) fn http_settings(
     }
 }
 
+fn addresses(
+    settings: &mut MergedSettings,
+    listeners: &[ListenerConfig],
+    report: &mut ConfigReport,
+) -> Vec<HttpAddress> {
+    let mut addresses = Vec::new();
+    for (scheme, address) in address_items(settings) {
+        let bind = HostPort::parse(&address);
+        let Ok(bind) = bind.map_err(|error| settings.reject(ADDRESS, error, report)) else {
+            continue;
+        };
+        let encryption = match scheme {
+            Some(Scheme::Https) => HttpEncryption::Own,
+            // That setting says that something else encrypts the connections, such as a proxy.
+            None if !settings.boolean(PLAINTEXT_PASSWORDS) => encryption_at(&bind, listeners),
+            Some(Scheme::Http) | None => HttpEncryption::None,
+        };
+        addresses.push(HttpAddress { bind, encryption });
+    }
+    // Commands find the port by this setting.
+    if addresses
+        .iter()
+        .any(|it| matches!(it.encryption, HttpEncryption::OfListener(_)))
+    {
+        let urls = addresses.iter().map(|it| match it.encryption {
+            HttpEncryption::None => format!("http://{}", it.bind),
+            HttpEncryption::Own | HttpEncryption::OfListener(_) => format!("https://{}", it.bind),
+        });
+        settings.set_effective(ADDRESS, Vec::from_iter(urls).join(","));
+    }
+    addresses
+}
+
+/// For an address without a scheme.
+fn encryption_at(bind: &HostPort, listeners: &[ListenerConfig]) -> HttpEncryption {
+    let is_there = |it: &ListenerConfig| it.bind.is_wildcard() || it.bind.host == bind.host;
+    if bind.is_loopback()
+        || listeners
+            .iter()
+            .any(|it| !it.protocol.uses_tls() && is_there(it))
+    {
+        return HttpEncryption::None;
+    }
+    let encrypted = listeners.iter().filter(|it| it.protocol.uses_tls());
+    let best = encrypted.min_by_key(|it| (!is_there(it), it.requires_certificate()));
+    best.map_or(HttpEncryption::None, |it| {
+        HttpEncryption::OfListener(it.name.clone())
+    })
+}
+
 fn gateway_url(settings: &MergedSettings, report: &mut ConfigReport) -> Option<String> {
     const NAME: &str = "ottla.gateway.advertised.url";
     let url = settings.text(NAME)?.trim_end_matches('/').to_owned();
@@ -123,20 +183,30 @@ fn gateway_url(settings: &MergedSettings, report: &mut ConfigReport) -> Option<S
 
 pub(super) fn uses_tls(settings: &MergedSettings) -> bool {
     let items = address_items(settings);
-    items.iter().any(|(is_encrypted, _)| *is_encrypted)
+    items
+        .iter()
+        .any(|(scheme, _)| *scheme == Some(Scheme::Https))
 }
 
-/// Whether each address begins with `https://`, and what follows.
-fn address_items(settings: &MergedSettings) -> Vec<(bool, String)> {
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Scheme {
+    Http,
+    Https,
+}
+
+/// The scheme of each address, if it has one, and what follows.
+fn address_items(settings: &MergedSettings) -> Vec<(Option<Scheme>, String)> {
     let Some(text) = settings.text(ADDRESS).filter(|text| text != "none") else {
         return Vec::new();
     };
-    let item = |item: &str| match item.trim().split_once("://") {
-        Some((scheme, rest)) if ["http", "https"].contains(&&*scheme.to_ascii_lowercase()) => (
-            scheme.len() == "https".len(),
-            rest.trim_end_matches('/').to_owned(),
-        ),
-        _ => (false, item.trim().to_owned()),
+    let item = |item: &str| {
+        let (scheme, rest) = item.trim().split_once("://").unwrap_or_default();
+        let scheme = match &*scheme.to_ascii_lowercase() {
+            "http" => Scheme::Http,
+            "https" => Scheme::Https,
+            _ => return (None, item.trim().to_owned()),
+        };
+        (Some(scheme), rest.trim_end_matches('/').to_owned())
     };
     text.split(',').map(item).collect()
 }

@@ -87,7 +87,7 @@ pub use error::{
 };
 pub use existing_directory::KAFKA_QUORUM_FILE;
 pub use founding::FoundingUserSettings;
-pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
+pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpEncryption, HttpSettings};
 pub use initial::{InitialResources, InitialTopic};
 pub use internal_topics::InternalTopicSettings;
 pub use jobs::JobLimits;

@@ -53,6 +53,8 @@ pub(crate) fn test_secured_cluster(
     for address in METRICS {
         let response = http_get(address, "/metrics").expect("it answers");
         assert!(response.contains(" 401 "), "{response}");
+        let response = http_get(address, "/topics").expect("it answers");
+        assert!(response.contains("requires TLS"), "{response}");
     }
     println!("secured cluster: the metrics are for users");
 }

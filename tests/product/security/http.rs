@@ -1,15 +1,37 @@
-//! The metrics of a cluster with users.
+//! Whom the HTTP port serves.
 
+use ottla_tests::Requirement::{Program, Root};
 use ottla_tests::metrics_page::{http_address, http_get_with, metric};
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool};
+use ottla_tests::{
+    BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, folders, standalone_cases,
+};
 
 use crate::product::common::run::ottla_line;
+use crate::product::security::PLAIN_USERS;
 
 const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
 const ANN_CHANGED: &str = "Authorization: Basic YW5uOmNoYW5nZWQ="; // ann:changed
 const NOBODY: &str = "Accept: */*";
 
+/// Runs the program `$0` with the settings `$1` in a network of its own, in which 192.0.2.1 stands for another machine.
+const IN_OWN_NETWORK: &str = r#"
+ip link set lo up && ip address add 192.0.2.1/32 dev lo || exit
+"$0" serve --config "$1" --data "$3" --listen SSL://:9092 --set ssl.keystore.location="$2" &
+trap "kill $!; wait" EXIT
+until "$0" health --http 127.0.0.1:9680 > /dev/null 2>&1; do kill -0 $! || exit; sleep 0.1; done
+for url in http://192.0.2.1:9680/topics https://192.0.2.1:9680/topics http://192.0.2.1:9680/livez http://127.0.0.1:9680/topics; do
+  curl --silent --noproxy '*' --insecure --output /dev/null --write-out '%{http_code}\n' $url
+done
+true
+"#;
+
 pub(crate) fn add_to(suite: &mut Suite) {
+    standalone_cases!(suite; a_user_whom_no_listener_accepts_cannot_use_the_http_port);
+    suite.standalone_needing(
+        &[Root, Program("unshare"), Program("ip"), Program("curl")],
+        "the_http_port_of_the_image_requires_tls_if_the_listeners_do",
+        only_tls,
+    );
     suite
         .case(
             "metrics_follow_the_rule_of_the_other_paths",
@@ -104,4 +126,36 @@ fn guesses() {
     }
     let rejected = check(&broker, ANN, 429);
     assert!(rejected.contains("retry-after: "), "{rejected}");
+}
+
+fn a_user_whom_no_listener_accepts_cannot_use_the_http_port() {
+    const BOB: &str = "Authorization: Basic Ym9iOnNlY3JldA=="; // bob:secret
+    let settings = BrokerSettings::quick()
+        .with_listener("SASL_PLAINTEXT")
+        .with("sasl.enabled.mechanisms", "PLAIN")
+        .with(
+            "listener.name.sasl_plaintext.plain.sasl.jaas.config",
+            PLAIN_USERS,
+        );
+    let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
+    ottla_line(&broker, "user create bob --password-file -")
+        .stdin("secret")
+        .succeed();
+    check(&broker, ANN, 200);
+    check(&broker, BOB, 401);
+    broker.set_config("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512");
+    broker.restart().expect("it starts");
+    check(&broker, BOB, 200);
+}
+
+fn only_tls() {
+    let data = tempfile::tempdir().expect("there is room for a folder");
+    Tool::program("unshare")
+        .args(["--net", "sh", "-c", IN_OWN_NETWORK])
+        .arg(ottla_tests::broker::ottla_program().expect("it is built"))
+        .arg(folders::workspace().join("docker/server.properties"))
+        .arg(folders::key_store("plain.pem"))
+        .arg(data.path())
+        .succeed()
+        .expect_lines(&["403", "200", "200", "200"]);
 }

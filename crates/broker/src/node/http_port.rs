@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
-use ottla_config::{Config, HTTP_LISTENER};
+use ottla_config::{Config, HTTP_LISTENER, HttpEncryption};
 use ottla_network::http_port::{
-    self, ApplicationSlot, HttpAccess, HttpSignIn, MetricsAccess, Pages, SiteGuard,
+    self, ApplicationSlot, HttpAccess, HttpSignIn, HttpTls, MetricsAccess, Pages, SiteGuard,
 };
 use ottla_network::metrics::{Metrics, SAMPLE_INTERVAL_MS};
 use ottla_platform::clock::Clock;
@@ -64,7 +64,11 @@ impl HttpPort {
         for ((listener, address), configured) in
             bound.into_iter().zip(&context.config.http.addresses)
         {
-            let tls = keys.tls(HTTP_LISTENER).filter(|_| configured.is_encrypted);
+            let tls = match &configured.encryption {
+                HttpEncryption::None => None,
+                HttpEncryption::Own => keys.tls(HTTP_LISTENER).map(HttpTls::Always),
+                HttpEncryption::OfListener(name) => keys.tls(name).map(HttpTls::ForOtherMachines),
+            };
             port.addresses.push((address, tls.is_some()));
             log_access(address, &port.access, &context.config);
             // Probes and metrics must get through while a stalled disk blocks the main runtime.

@@ -115,7 +115,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The addresses of the HTTP port, as a comma-separated list of host:port. The value none disables the \
          port. The port serves the console, the HTTP gateway, the schema registry, /metrics, /livez and /readyz. \
          Clients can read and write records through this port, so protect it as you would a Kafka listener. An \
-         address that starts with https:// uses TLS, configured by listener.name.http.ssl.* or ssl.*.",
+         address that starts with https:// uses TLS, configured by listener.name.http.ssl.* or ssl.*. Without a \
+         scheme, an address requires TLS from other machines, with the certificate of a Kafka listener, if the listeners \
+         at that address do, unless ottla.http.plaintext.passwords is set. To prevent that, begin the address with http://.",
     ),
     SettingDefinition::new(
         "ottla.http.access",
@@ -124,8 +126,10 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::OneOf(&["auto", "anonymous", "authenticated"]),
         "Which clients the HTTP port serves. With auto, the port is never more open than the Kafka listeners: if any \
          listener requires authentication, so does the HTTP port, and if all such listeners require a client \
-         certificate, so does the HTTP port. With anonymous, clients without credentials are accepted as \
-         User:ANONYMOUS. With authenticated, clients need a password, an access token or a client certificate.",
+         certificate, so does the HTTP port. It then accepts only credentials that a listener accepts. \
+         With anonymous, clients without credentials are accepted as \
+         User:ANONYMOUS. With authenticated, clients need a password, an access token or a client certificate, \
+         whether or not a listener accepts these.",
     ),
     SettingDefinition::new(
         "ottla.console.cluster.name",

@@ -4,6 +4,8 @@
 use std::net::{IpAddr, SocketAddr};
 
 use ottla_config::{Config, HttpAccessSetting, ListenerConfig};
+use ottla_security::sasl::{Mechanism, ScramMechanism};
+use ottla_security::tls::ClientAuth;
 
 use super::application::HttpConnection;
 
@@ -70,6 +72,38 @@ impl HttpAccess {
     }
 }
 
+/// Whether the port accepts the password that the cluster stores of a user for this mechanism.
+pub(super) fn takes_stored_password(config: &Config, mechanism: ScramMechanism) -> bool {
+    takes_credentials(config, |listener| {
+        listener.sasl.as_ref().is_some_and(|sasl| {
+            sasl.mechanisms.iter().any(|it| match it.mechanism {
+                Mechanism::Scram(enabled) => enabled == mechanism,
+                Mechanism::Plain => sasl.plain_users.is_none(),
+                Mechanism::OauthBearer | Mechanism::Gssapi => false,
+            })
+        })
+    })
+}
+
+/// Whether a certificate alone authenticates a client. On a listener with SASL, it does not.
+pub(super) fn takes_certificate(config: &Config) -> bool {
+    config.http.has_own_client_auth
+        || takes_credentials(config, |listener| {
+            let client_auth = listener.tls.as_ref().map(|tls| tls.client_auth);
+            listener.sasl.is_none() && client_auth.is_some_and(|it| it != ClientAuth::None)
+        })
+}
+
+/// Where the listeners decide who gets in, the port accepts only the kinds of credentials that one of them accepts.
+fn takes_credentials(config: &Config, is_taken_by: impl Fn(&ListenerConfig) -> bool) -> bool {
+    config.http.access != HttpAccessSetting::Auto
+        || !config
+            .listeners
+            .iter()
+            .any(ListenerConfig::requires_authentication)
+        || config.listeners.iter().any(is_taken_by)
+}
+
 /// Whether a socket that is bound to `bound` accepts connections to `address`.
 fn covers(bound: IpAddr, address: IpAddr) -> bool {
     let (bound, address) = (bound.to_canonical(), address.to_canonical());
@@ -105,6 +139,40 @@ mod tests {
         assert_eq!(beside_open, HttpAccess::Certified);
         let beside_passwords = with("listeners=SSL://:9092,SASL_PLAINTEXT://:9094");
         assert_eq!(beside_passwords, HttpAccess::Authenticated);
+    }
+
+    #[test]
+    fn a_certificate_does_not_replace_the_password_that_the_listeners_require() {
+        let takes = |more: &[&str]| {
+            let settings = [
+                "listeners=SASL_SSL://:9092",
+                "sasl.enabled.mechanisms=SCRAM-SHA-512",
+                "ssl.keystore.location=key.pem",
+                "ssl.client.auth=required",
+                "ottla.http.address=https://:9680",
+            ];
+            takes_certificate(&config(&[&settings[..], more].concat()))
+        };
+        assert!(!takes(&[]));
+        assert!(takes(&["listeners=SASL_SSL://:9092,SSL://:9094"]));
+        assert!(takes(&["listener.name.http.ssl.client.auth=requested"]));
+    }
+
+    #[test]
+    fn an_address_without_a_scheme_has_tls_unless_a_listener_there_has_none() {
+        let has_tls = |address: &str, listeners: &str| {
+            let config = config(&[
+                &format!("ottla.http.address={address}"),
+                &format!("listeners={listeners}"),
+                "ssl.keystore.location=key.pem",
+            ]);
+            config.http.addresses[0].encryption != ottla_config::HttpEncryption::None
+        };
+        assert!(has_tls(":9680", "SSL://:9092"));
+        assert!(has_tls(":9680", "SSL://:9092,PLAINTEXT://127.0.0.1:9094"));
+        assert!(!has_tls(":9680", "SSL://:9092,PLAINTEXT://:9094"));
+        assert!(!has_tls("http://:9680", "SSL://:9092"));
+        assert!(!has_tls("127.0.0.1:9680", "SSL://:9092"));
     }
 
     #[test]

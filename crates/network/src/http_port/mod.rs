@@ -31,7 +31,7 @@ pub use health::Health;
 pub use metrics_access::{MetricsAccess, MetricsUsers};
 pub use pages::{ApplicationSlot, Pages};
 pub use passwords::HttpPasswords;
-pub use server::serve;
+pub use server::{HttpTls, serve};
 pub use sessions::OPEN_ID_METHOD;
 pub use sign_in::{HttpCaller, HttpSignIn, SignInRejection, http_peer};
 

@@ -57,14 +57,19 @@ ottla
 ";
 
 impl Pages {
-    /// Builds the response. For HEAD, the server does not send the body.
+    /// Builds the response. For HEAD, the server does not send the body. A client that `lacks_tls` gets only the port's
+    /// own paths, which have no records.
     pub(super) async fn respond(
         &self,
         request: Request<Incoming>,
         client: &HttpConnection,
+        lacks_tls: bool,
     ) -> Response<HttpBody> {
         let own = if OWN_PATHS.contains(&request.uri().path()) {
             self.own_page(&request.into_parts().0, client).await
+        } else if lacks_tls {
+            let text = "this port requires TLS, as the Kafka listeners do: connect with https://\n";
+            page(StatusCode::FORBIDDEN, TEXT, text)
         } else {
             let application = self.application.lock().clone();
             if let Some(application) = application {

@@ -67,6 +67,7 @@ impl HttpPasswords {
     pub(super) async fn check(
         &self,
         users: &Arc<dyn StoredUsers>,
+        stored: Option<StoredPassword>,
         configured: &[&Secret],
         address: IpAddr,
         login: PlainLogin,
@@ -79,7 +80,7 @@ impl HttpPasswords {
             address: Guesser::Address(machine_of(address)),
             pair: Guesser::UserAtAddress(hash, machine_of(address)),
             user: Guesser::User(hash),
-            stored: StoredPassword::find(&**users, &user),
+            stored,
         };
         let is_remembered = self.sign_ins.lock().begin(&attempt, Instant::now());
         if is_remembered.map_err(|wait| PasswordRejection::TooManyFailures { wait })? {

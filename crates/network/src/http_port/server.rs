@@ -18,7 +18,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use ottla_platform::net::{Listener, Socket, may_keep_connection};
+use ottla_platform::net::{Listener, Socket, may_keep_connection, peek};
 use ottla_security::tls::MaybeTlsStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -54,9 +54,19 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// Pause after a failed accept, for example when no file descriptors are left.
 const ACCEPT_REST: Duration = Duration::from_millis(100);
 
+/// The first byte of a TLS connection. No HTTP request begins with it.
+const TLS_HANDSHAKE: u8 = 0x16;
+
+/// Which clients of an address need TLS.
+pub enum HttpTls {
+    Always(Arc<ListenerTls>),
+    /// Without TLS, a client of another machine gets only the probes and the metrics.
+    ForOtherMachines(Arc<ListenerTls>),
+}
+
 /// What the connections of an address share.
 struct HttpAcceptor {
-    tls: Option<Arc<ListenerTls>>,
+    tls: Option<HttpTls>,
     pages: Pages,
     slots: Arc<ConnectionSlots>,
     stopping: watch::Sender<bool>,
@@ -65,7 +75,7 @@ struct HttpAcceptor {
 /// Serves the pages until `stop` resolves; responses in progress are still sent.
 pub async fn serve(
     listener: Listener,
-    tls: Option<Arc<ListenerTls>>,
+    tls: Option<HttpTls>,
     pages: Pages,
     stop: impl Future<Output = ()>,
 ) {
@@ -112,12 +122,27 @@ pub async fn serve(
 }
 
 impl HttpAcceptor {
-    async fn serve_connection(&self, socket: Socket, address: SocketAddr, slot: &ConnectionSlot) {
+    async fn serve_connection(
+        &self,
+        mut socket: Socket,
+        address: SocketAddr,
+        slot: &ConnectionSlot,
+    ) {
         let mut stops = self.stopping.subscribe();
         let Ok(server) = socket.local_addr() else {
             return;
         };
-        let (stream, certified) = match &self.tls {
+        let tls = match &self.tls {
+            None => None,
+            Some(HttpTls::Always(tls)) => Some(tls),
+            Some(HttpTls::ForOtherMachines(tls)) => {
+                match time::timeout(HEADERS_MAX, peek(&mut socket)).await {
+                    Ok(Ok(first)) => (first == Some(TLS_HANDSHAKE)).then_some(tls),
+                    Ok(Err(_)) | Err(_) => return,
+                }
+            }
+        };
+        let (stream, certified) = match tls {
             None => (MaybeTlsStream::Plain(socket), None),
             Some(tls) => match tls.accept_http(socket, address, HEADERS_MAX).await {
                 Some(accepted) => accepted,
@@ -127,13 +152,14 @@ impl HttpAcceptor {
         let client = &HttpConnection {
             address,
             server_ip: server.ip(),
-            is_encrypted: self.tls.is_some(),
+            is_encrypted: tls.is_some(),
             certified,
             kept: Arc::default(),
         };
+        let lacks_tls = self.tls.is_some() && !client.is_encrypted && !client.is_local();
         let service = service_fn(|request: Request<Incoming>| async move {
             slot.set_busy(true);
-            let mut response = self.pages.respond(request, client).await;
+            let mut response = self.pages.respond(request, client, lacks_tls).await;
             slot.set_busy(false);
             self.pages
                 .metrics

@@ -5,7 +5,7 @@
 use ottla_security::oauth::TokenError;
 use ottla_security::oauth::open_id::{IssuedTokens, OpenIdError, OpenIdSettings, PendingSignIn};
 use ottla_security::principal::Principal;
-use ottla_security::sasl::{PlainLogin, ScramMechanism};
+use ottla_security::sasl::PlainLogin;
 use ottla_security::session_token::SessionClaims;
 
 use super::application::HttpConnection;
@@ -109,11 +109,12 @@ impl HttpSignIn {
             .listeners
             .iter()
             .filter_map(|it| it.sasl.as_ref());
-        self.users.any_exists() || settings.any(|it| it.plain_users.is_some())
+        let takes_stored = self.stored_mechanisms().next().is_some();
+        takes_stored && self.users.any_exists() || settings.any(|it| it.plain_users.is_some())
     }
 
     fn credentials(&self, user: &str) -> Vec<Vec<u8>> {
-        let stored = ScramMechanism::ALL.into_iter();
+        let stored = self.stored_mechanisms();
         let stored = stored.filter_map(|it| Some(self.users.credential(it, user)?.stored_key));
         let configured = self.configured_passwords(user).into_iter();
         stored

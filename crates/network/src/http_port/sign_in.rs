@@ -8,13 +8,15 @@ use std::time::Duration;
 use ottla_config::{Config, HTTP_LISTENER};
 use ottla_security::http_basic::read_basic_login;
 use ottla_security::principal::Principal;
-use ottla_security::sasl::PlainLogin;
+use ottla_security::sasl::{PlainLogin, ScramMechanism};
 use ottla_security::secret::Secret;
 
-use super::access::HttpAccess;
+use super::access::{HttpAccess, takes_certificate, takes_stored_password};
 use super::application::HttpConnection;
 use super::passwords::{HttpPasswords, PasswordRejection};
-use crate::server::{ClientGroups, ClientPeer, SHOWN_CHARACTERS_MAX, StoredUsers, TokenVerifier};
+use crate::server::{
+    ClientGroups, ClientPeer, SHOWN_CHARACTERS_MAX, StoredPassword, StoredUsers, TokenVerifier,
+};
 
 pub struct HttpSignIn {
     pub config: Arc<Config>,
@@ -109,13 +111,23 @@ impl HttpSignIn {
         &self,
         connection: &HttpConnection,
     ) -> Result<HttpCaller, SignInRejection> {
-        let (principal, method) = match &connection.certified {
+        let certified = connection
+            .certified
+            .as_ref()
+            .filter(|_| takes_certificate(&self.config));
+        let (principal, method) = match certified {
             Some(principal) => (principal.clone(), Some("TLS")),
             None if self.access.admits_anonymous(connection) => (Principal::anonymous(), None),
             None => return Err(SignInRejection::NoCredentials),
         };
         let peer = http_peer(connection.address, principal);
         Ok(HttpCaller { peer, method })
+    }
+
+    /// The mechanisms whose stored passwords the port accepts.
+    pub(super) fn stored_mechanisms(&self) -> impl Iterator<Item = ScramMechanism> {
+        let all = ScramMechanism::ALL.into_iter();
+        all.filter(|it| takes_stored_password(&self.config, *it))
     }
 
     /// Those that the settings of listeners have for a user.
@@ -133,9 +145,11 @@ impl HttpSignIn {
     ) -> Result<HttpCaller, SignInRejection> {
         let configured = self.configured_passwords(login.user());
         let user = login.user().chars().take(SHOWN_CHARACTERS_MAX).collect();
+        let stored =
+            StoredPassword::find_among(self.stored_mechanisms(), &*self.users, login.user());
         let checked = self
             .passwords
-            .check(&self.users, &configured, address.ip(), login);
+            .check(&self.users, stored, &configured, address.ip(), login);
         let principal = checked.await.map_err(|rejection| match rejection {
             PasswordRejection::Wrong => SignInRejection::WrongPassword { user },
             PasswordRejection::TooManyFailures { wait } => {

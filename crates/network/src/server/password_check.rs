@@ -64,7 +64,15 @@ impl PasswordTurn {
 
 impl StoredPassword {
     pub(crate) fn find(users: &dyn StoredUsers, user: &str) -> Option<StoredPassword> {
-        ScramMechanism::ALL.into_iter().find_map(|mechanism| {
+        StoredPassword::find_among(ScramMechanism::ALL.into_iter(), users, user)
+    }
+
+    pub(crate) fn find_among(
+        mut mechanisms: impl Iterator<Item = ScramMechanism>,
+        users: &dyn StoredUsers,
+        user: &str,
+    ) -> Option<StoredPassword> {
+        mechanisms.find_map(|mechanism| {
             let credential = users.credential(mechanism, user)?;
             Some(StoredPassword {
                 mechanism,
