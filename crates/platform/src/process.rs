@@ -3,10 +3,18 @@
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::fs::Mode;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
 /// File descriptors that client connections never use, at most; a quarter of the limit if that is less.
 const KEPT_FILES_MAX: u64 = 4096;
+
+/// From now on, this process and its children create files and directories without permissions for other users. That also
+/// covers the files that libraries create. Has to be called before another thread starts.
+pub fn close_new_files_to_others() {
+    let inherited = umask(Mode::RWXO);
+    umask(inherited | Mode::RWXO);
+}
 
 /// Raises the limit of open files as far as possible without privileges; returns the limit.
 pub fn raise_open_files() -> u64 {

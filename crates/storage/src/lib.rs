@@ -42,7 +42,8 @@ pub use config::{FlushPolicy, LogConfig, Retention, TieringConfig};
 pub use dir::{
     DirectoryMeta, DiskCondition, DiskProbe, DiskSpace, IoDriver, LogDir, LogDirError,
     LogDirOptions, LogDirSet, LogDirSetError, LogDirStats, OnFailure, PartitionDirectory,
-    VolumeSpace, lock_log_directory, read_generation_file, write_generation_file,
+    VolumeSpace, is_part_of_log_directory, lock_log_directory, read_generation_file,
+    write_generation_file,
 };
 pub use entry::{EntryKind, EntryMeta};
 pub use epochs::{EpochEnd, EpochStart};

@@ -71,6 +71,12 @@ impl Store {
         crate::providers::open(url).map(Store::new)
     }
 
+    /// The directory of a store with a `file://` URL.
+    pub fn directory_of(url: &str) -> Option<&std::path::Path> {
+        let (scheme, path) = url.split_once("://")?;
+        scheme.eq_ignore_ascii_case("file").then(|| path.as_ref())
+    }
+
     /// The URL by which other programs find the objects of the store with this URL.
     pub fn url_for_readers(url: &str) -> String {
         #[cfg(not(ottla_sim))]

@@ -26,6 +26,10 @@ pub(crate) fn suite() -> Suite {
             volume,
         )
         .standalone(
+            "other_users_can_read_neither_new_nor_existing_data",
+            permissions,
+        )
+        .standalone(
             "connections_cannot_take_the_descriptors_of_the_log",
             descriptors,
         )
@@ -111,6 +115,60 @@ fn volume() {
             "{name}"
         );
     }
+}
+
+fn permissions() {
+    let root = TempDir::new().expect("there is room for a folder");
+    let path = |name: &str| root.path().join(name);
+    for name in ["data", "data/theirs", "store", "tables"] {
+        std::fs::create_dir(path(name)).expect("the folder is empty");
+        set_mode(&path(name), 0o755);
+    }
+    let url = |name| format!("file://{}", path(name).display());
+    let mut settings = BrokerSettings::quick()
+        .with("ottla.remote.url", &url("store"))
+        .with("ottla.capture.url", &url("tables"));
+    settings.launch.data = Some(path("data"));
+    settings.launch.command_prefix = running_first("umask 022");
+    let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("it starts");
+    ottla(&broker, &["produce", "things"])
+        .stdin("one\n")
+        .succeed();
+    ottla(
+        &broker,
+        &["capture", "create", "things", "--topic", "things"],
+    )
+    .succeed();
+    wait::until("the store and the table exist", DEADLINE, || {
+        (path("store/v1/owners").exists() && path("tables/things/metadata").exists()).then_some(())
+    });
+    let open_to_others = |depth: &str| {
+        let find = Tool::program("find").arg(root.path());
+        let find = find.args([
+            "-mindepth",
+            "1",
+            "-maxdepth",
+            depth,
+            "-perm",
+            "/o=rwx",
+            "-printf",
+            "%P\n",
+        ]);
+        let mut found = Vec::from_iter(find.succeed().stdout.lines().map(str::to_owned));
+        found.sort();
+        found
+    };
+    let not_ours = ["data/theirs", "store", "tables"];
+    broker.kill();
+    assert_eq!(open_to_others("99"), not_ours);
+
+    Tool::program("chmod")
+        .args(["-R", "o+rX"])
+        .arg(root.path())
+        .succeed();
+    broker.start_again().expect("it starts again");
+    broker.kill();
+    assert_eq!(open_to_others("2"), not_ours);
 }
 
 fn descriptors() {

@@ -48,6 +48,7 @@ mod lost_directories;
 mod metrics_users;
 mod peer_keys;
 mod peer_requests;
+mod permissions;
 mod recovery;
 mod replica_status;
 mod start;

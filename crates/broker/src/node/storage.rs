@@ -33,6 +33,7 @@ use uuid::Uuid;
 
 use super::bootstrap::{self, read_bootstrap_state};
 use super::peer_requests::PeerRequestRouter;
+use super::permissions;
 use super::startup_context::{StartError, StartupContext};
 use super::subsystems::Subsystems;
 
@@ -172,7 +173,11 @@ async fn open_directories(
 ) -> Result<(DirectoryMeta, LogDirSet, Vec<String>), StartError> {
     let (options, others) = options_of_directories(context);
     let (first_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
-    let first = blocking(move || LogDir::open(first_disk, &config.data_dir, options)).await??;
+    let opening = blocking(move || {
+        permissions::close_to_others(&*first_disk, &config);
+        LogDir::open(first_disk, &config.data_dir, options)
+    });
+    let first = opening.await??;
     if context.config.peers.security.generates_secret()
         && let Err(error) = check_is_alone(context, &first).await
     {

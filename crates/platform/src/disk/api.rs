@@ -105,6 +105,11 @@ pub trait Disk: Send + Sync + Debug {
     /// Creates a directory and its parents; not an error if it exists.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
+    /// Takes all permissions for a file or directory from the users who are neither its owner nor in its group. That also
+    /// closes all that is below a directory. A symbolic link stays as it is, and so does a directory that is meant for
+    /// all users, such as `/tmp`.
+    fn close_to_others(&self, path: &Path) -> io::Result<()>;
+
     /// The entries of a directory, sorted.
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
 

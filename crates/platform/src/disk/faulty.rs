@@ -26,6 +26,10 @@ impl Disk for FaultyDisk {
         RealDisk.create_dir_all(path)
     }
 
+    fn close_to_others(&self, path: &Path) -> io::Result<()> {
+        RealDisk.close_to_others(path)
+    }
+
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         RealDisk.read_dir(path)
     }

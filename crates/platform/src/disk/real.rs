@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
 use std::os::unix::fs::DirBuilderExt;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -72,6 +72,17 @@ impl Disk for RealDisk {
         let mut builder = fs::DirBuilder::new();
         let created = builder.recursive(true).mode(0o750).create(path);
         created.map_err(|error| with_path(path, error))
+    }
+
+    fn close_to_others(&self, path: &Path) -> io::Result<()> {
+        const OTHERS: u32 = 0o007;
+        const STICKY: u32 = 0o1000;
+        let metadata = fs::symlink_metadata(path)?;
+        let mode = metadata.permissions().mode();
+        if mode & OTHERS == 0 || mode & STICKY != 0 || metadata.is_symlink() {
+            return Ok(());
+        }
+        fs::set_permissions(path, fs::Permissions::from_mode(mode & !OTHERS))
     }
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {

@@ -339,6 +339,11 @@ impl Disk for SimDisk {
         state.operate(|state| state.tree.create_dir_all(path))
     }
 
+    /// The simulated machine has no other users.
+    fn close_to_others(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         let state = self.state.lock();
         state.check_alive(state.boots)?;

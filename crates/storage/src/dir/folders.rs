@@ -62,6 +62,14 @@ impl DirectoryKind {
     }
 }
 
+/// Whether an entry of a log directory is a file, or a directory that the broker has created.
+pub fn is_part_of_log_directory(entry: &DirEntry) -> bool {
+    !entry.is_dir
+        || entry.name.starts_with(".spare.")
+        || entry.name.ends_with(FUTURE_DIRECTORY)
+        || DirectoryKind::from_entry(entry).is_some()
+}
+
 impl PartitionIdentity {
     /// The name of this log's directory.
     pub fn directory_name(&self, topic: &str) -> String {

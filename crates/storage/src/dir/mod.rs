@@ -31,6 +31,7 @@ mod sync_strategy;
 mod trash;
 
 pub use condition::{DiskCondition, DiskProbe};
+pub use folders::is_part_of_log_directory;
 pub(crate) use folders::{
     DELETED_DIRECTORY, STRAY_DIRECTORY, marked_directory_name, partition_of_directory,
 };

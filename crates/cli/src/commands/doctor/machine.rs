@@ -117,8 +117,10 @@ fn disk(path: &Path) -> io::Result<DiskFacts> {
 fn is_open_to_others(log_dir: &Path) -> bool {
     let is_open =
         |path: &Path| fs::metadata(path).is_ok_and(|it| it.is_dir() && it.mode() & 0o001 != 0);
-    let mut logs = fs::read_dir(log_dir).into_iter().flatten().flatten();
-    log_dir.ancestors().all(is_open) && logs.any(|it| is_open(&it.path()))
+    let is_readable = |path: &Path| fs::metadata(path).is_ok_and(|it| it.mode() & 0o004 != 0);
+    let mut entries = fs::read_dir(log_dir).into_iter().flatten().flatten();
+    log_dir.ancestors().all(is_open)
+        && entries.any(|it| is_open(&it.path()) || is_readable(&it.path()))
 }
 
 /// Sorted, and at least one.
