@@ -2,7 +2,9 @@
 
 use ottla_config::InternalTopicSettings;
 use ottla_metadata::operations::{CreateTopics, TopicSpec};
-use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use ottla_metadata::topic_name::{
+    CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, fixed_configs,
+};
 use ottla_protocol::{ErrorCode, TopicId};
 
 use crate::context::BrokerContext;
@@ -38,24 +40,14 @@ pub fn internal_topic(broker: &BrokerContext, name: &str) -> Option<TopicSpec> {
 fn configs(name: &str, wanted: InternalTopicSettings) -> Vec<(&'static str, String)> {
     let fixed: &[_] = match name {
         TRANSACTION_STATE => &[
-            ("cleanup.policy", "compact"),
             ("compression.type", "uncompressed"),
             ("unclean.leader.election.enable", "false"),
         ],
-        SHARE_GROUP_STATE => &[
-            ("cleanup.policy", "delete"),
-            ("compression.type", "producer"),
-            // Kafka leaves this one to the broker's default, which would delete state.
-            ("retention.bytes", "-1"),
-            ("retention.ms", "-1"),
-        ],
-        _ => &[
-            ("cleanup.policy", "compact"),
-            ("compression.type", "producer"),
-        ],
+        _ => &[("compression.type", "producer")],
     };
-    let mut configs: Vec<_> = fixed
+    let mut configs: Vec<_> = fixed_configs(name)
         .iter()
+        .chain(fixed)
         .map(|(key, value)| (*key, (*value).to_owned()))
         .collect();
     configs.push(("segment.bytes", wanted.segment_bytes.to_string()));

@@ -8,7 +8,7 @@ use ottla_metadata::config::{
     Forwarding, ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
     TopicTimestampType as Stamped,
 };
-use ottla_metadata::topic_name::{is_internal, is_repartition_topic};
+use ottla_metadata::topic_name::{fixed_configs, is_internal, is_repartition_topic};
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::lookup::KeyIndex;
 use ottla_protocol::records::commands::CommandKinds;
@@ -49,6 +49,14 @@ impl TopicSettings {
     #[must_use]
     pub fn of_topic(mut self, name: &str) -> Self {
         self.log_config.may_use_reserve = is_internal(name);
+        if is_internal(name) {
+            // An earlier release may have let a client change the configs that keep the state.
+            self.log_config.compact = fixed_configs(name).contains(&("cleanup.policy", "compact"));
+            (
+                self.log_config.retention_ms,
+                self.log_config.retention_bytes,
+            ) = (None, None);
+        }
         self.log_config.retains_from_append = is_repartition_topic(name);
         self
     }

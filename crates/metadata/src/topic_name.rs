@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::image::Configs;
+
 /// A valid topic name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicName(String);
@@ -80,6 +82,27 @@ pub fn internal_topic_contents(name: &str) -> Option<&'static str> {
         SHARE_GROUP_STATE => Some("the progress and delivery counts of all share groups"),
         _ => None,
     }
+}
+
+/// The cleanup configs that an internal topic must have. Any other topic has none.
+pub fn fixed_configs(name: &str) -> &'static [(&'static str, &'static str)] {
+    match name {
+        CONSUMER_OFFSETS | TRANSACTION_STATE => &[("cleanup.policy", "compact")],
+        // Its coordinator deletes old records itself. Compaction would keep only the last of several updates.
+        SHARE_GROUP_STATE => &[
+            ("cleanup.policy", "delete"),
+            ("retention.bytes", "-1"),
+            ("retention.ms", "-1"),
+        ],
+        _ => &[],
+    }
+}
+
+/// Gives the configs of a topic its [`fixed_configs`], in place of any other values.
+pub fn with_fixed_configs(name: &str, mut configs: Configs) -> Configs {
+    let fixed = fixed_configs(name).iter();
+    configs.extend(fixed.map(|&(key, value)| (key.to_owned(), value.to_owned())));
+    configs
 }
 
 /// The form in which names collide: metrics cannot distinguish '.' from '_'. `None` for names with

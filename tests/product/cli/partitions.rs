@@ -20,6 +20,10 @@ pub(crate) fn add(suite: &mut Suite) {
         moves,
     );
     suite.standalone("a_replica_is_moved_to_another_log_directory", log_dir);
+    suite.standalone(
+        "internal_topics_reject_changes_that_lose_their_state",
+        internal_topics,
+    );
     suite.standalone("a_hanging_transaction_is_found_and_aborted", hanging);
 }
 
@@ -163,6 +167,38 @@ fn log_dir() {
         );
     }
     expect_numbers(&broker.bootstrap(), "shifted", 0..100);
+}
+
+fn internal_topics() {
+    let broker = &own_broker(BrokerKind::Ottla);
+    let run = |line: &str| ottla_line(broker, line);
+    create_topic_with(broker, "t", 1, "a\nb\n");
+    run("group reset-offsets g --topic t --to 1 --execute").succeed();
+    run("topic alter __consumer_offsets -p 60")
+        .fail()
+        .expect_error_text("would lose all groups");
+    run("topic create __transaction_state -c cleanup.policy=delete")
+        .fail()
+        .expect_error_text("must keep cleanup.policy=compact");
+    run("topic create __transaction_state __share_group_state").succeed();
+    for (topic, change) in [
+        ("__consumer_offsets", "--set cleanup.policy=delete"),
+        ("__consumer_offsets", "--set cleanup.policy=compact,delete"),
+        ("__transaction_state", "--unset cleanup.policy"),
+        ("__share_group_state", "--set cleanup.policy=compact"),
+        ("__share_group_state", "--set retention.ms=1000"),
+    ] {
+        run(&format!("config alter topic {topic} {change}"))
+            .fail()
+            .expect_error_text("must keep");
+        run(&format!("topic alter {topic} -p 60")).fail();
+        run(&format!("topic trim {topic} --before latest --yes")).fail();
+        run(&format!(
+            "config alter topic {topic} --set segment.ms=3600000"
+        ))
+        .succeed();
+    }
+    assert_eq!(json_of(broker, "group lag g")[0]["lag"], 1);
 }
 
 /// A transaction hangs because the topic with the state of the coordinators is deleted while it is open.

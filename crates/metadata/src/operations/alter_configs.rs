@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::defined_jobs::settle_job;
 use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
+use super::internal_topics::check_fixed_configs;
 use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror, skip_schema_ids};
@@ -142,6 +143,7 @@ impl AlterConfigs {
                 settle_mirror(image, &resource.name, &current, &mut next)?;
                 settle_growth(image, &resource.name, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
+                check_fixed_configs(&resource.name, &current, &next)?;
                 if let Some(before) = image.topic(&resource.name).map(|it| TopicFacts::of(it)) {
                     plan.policies.check(
                         Some(before),

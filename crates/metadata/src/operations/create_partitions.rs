@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::duplicates::{self, Occurrence, Occurrences};
 use super::forwarding::check_may_grow;
+use super::internal_topics::check_may_add_partitions;
 use super::job_topics::{check_keys_stay, keep_placements};
 use super::partition_plan::{PartitionPlan, too_large};
 use super::{CreationDefaults, MetadataError};
@@ -103,6 +104,7 @@ fn grow(
         .topic(&request.name)
         .ok_or_else(|| MetadataError::from_code(ErrorCode::UnknownTopicOrPartition))?;
     let additional = additional(topic, request.count)?;
+    check_may_add_partitions(&topic.name)?;
     check_may_grow(topic)?;
     check_keys_stay(image, topic, topic.partitions.len() + additional)?;
     let first = i32::try_from(topic.partitions.len()).expect("partitions are counted in i32");

@@ -17,6 +17,7 @@ mod doubling;
 mod duplicates;
 mod error;
 mod forwarding;
+mod internal_topics;
 mod job_topics;
 mod limits;
 mod links;

@@ -8,6 +8,7 @@ use ottla_protocol::types::TopicId;
 
 use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
+use super::internal_topics::check_fixed_configs;
 use super::links::{mirrored_id, settle_mirror};
 use super::partition_plan::PartitionPlan;
 use super::tiering::check_tiering;
@@ -19,7 +20,7 @@ use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::placement::PartitionAssignment;
 use crate::policy::{TopicFacts, TopicPolicies};
 use crate::record::{ConfigRecord, MetadataRecord, TopicOriginRecord, TopicRecord};
-use crate::topic_name::{CLUSTER_METADATA, TopicName};
+use crate::topic_name::{CLUSTER_METADATA, TopicName, with_fixed_configs};
 
 /// The topics planned so far.
 pub(super) struct TopicPlan<'a> {
@@ -190,6 +191,13 @@ impl<'a> TopicPlan<'a> {
         let configs: Configs = given
             .filter_map(|(key, value)| Some((key, value?)))
             .collect();
+        // A restored topic may have been altered by an earlier release.
+        if self.policies.is_some() {
+            let mut given = with_fixed_configs(&topic.name, Configs::new());
+            given.extend(configs.clone());
+            check_fixed_configs(&topic.name, &Configs::new(), &given)?;
+        }
+        let configs = with_fixed_configs(&topic.name, configs);
         if !configs.is_empty() {
             let config = self.defaults.configs.validate(&configs)?;
             check_tiering(self.image, &topic.name, source, &config)?;
