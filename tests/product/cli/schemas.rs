@@ -1,8 +1,10 @@
 //! `ottla schema`, records with schemas, and the schemas and groups of `ottla apply`.
 
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use ottla_tests::metrics_page::http_address;
+use ottla_tests::ports::free_port;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool};
 
 use crate::product::common::run::{
@@ -18,6 +20,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "schemas_are_registered_checked_compared_and_deleted",
         commands,
+    );
+    suite.standalone(
+        "schema_commands_act_only_on_the_cluster_that_they_name",
+        two_clusters,
     );
     suite.standalone("records_are_encoded_and_decoded_with_the_registry", records);
     suite.standalone(
@@ -78,6 +84,25 @@ impl RegistryLab {
             ),
         )
     }
+}
+
+fn two_clusters() {
+    // The usual port of the registry is free on a loopback address that no other case has.
+    let port = free_port();
+    let [high, low] = port.to_be_bytes();
+    let host = Ipv4Addr::new(127, 96, high, low);
+    let [usual, other] = [9680, port].map(|port| {
+        let mut settings =
+            BrokerSettings::quick().with("ottla.http.address", &format!("{host}:{port}"));
+        settings.launch.address = Some(host.into());
+        RegistryLab::of(BrokerProcess::start(BrokerKind::Ottla, settings).expect("it starts"))
+    });
+    usual.run("schema register x-value ~/v1.avsc").succeed();
+    other.run("schema register y-value ~/v1.avsc").succeed();
+    let subjects = |lab: &RegistryLab| ottla_line(&lab.broker, "schema list").succeed().stdout;
+    ottla_line(&other.broker, "schema delete x-value --permanent --yes").fail();
+    assert!(subjects(&usual).contains("x-value"));
+    assert!(subjects(&other).contains("y-value") && !subjects(&other).contains("x-value"));
 }
 
 fn commands() {

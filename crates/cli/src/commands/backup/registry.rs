@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::net::UdpSocket;
 
 use futures::future::select_ok;
-use ottla_client::{Address, Client, HttpSecurity};
+use ottla_client::{Address, Client};
 use ottla_config::HostPort;
 use ottla_http_client::{HttpError, fetch, is_encrypted, parse_url};
 use serde_json::Value;
@@ -143,8 +143,9 @@ pub(in crate::commands) async fn open_verified(
     let shown = escaped(&url);
     let failed = |why: String| format!("{shown}: {why}");
     let id_url = parse_url(&format!("{url}{ID_PATH}")).map_err(|it| failed(it.to_string()))?;
-    let security = HttpSecurity::open(&client.config().security, &id_url).await;
-    let security = security.map_err(failed)?;
+    let registry = RegistryConnection::at(&url, client.config()).await;
+    let registry = registry.map_err(|error| failed(reason(error)))?;
+    let security = &registry.security;
     let address = id_url
         .authority()
         .and_then(|it| HostPort::parse(it.as_str()).ok());
@@ -155,7 +156,6 @@ pub(in crate::commands) async fn open_verified(
         return Err(failed(why.to_owned()));
     }
     let anonymous = fetch(&id_url, security.tls.as_ref()).await;
-    let registry = RegistryConnection { url, security };
     let response = match anonymous {
         Ok(response) => response.to_vec(),
         Err(HttpError::Status(status)) if status.as_u16() == 401 => {

@@ -34,7 +34,7 @@ pub(super) struct RegistryArgs {
 #[derive(Args, Clone, Debug, Default)]
 pub(in crate::commands) struct RegistryUrlArg {
     /// The URL of the schema registry, which is any broker's HTTP port [default: the setting schema.registry.url, or
-    /// else port 9680 of the first bootstrap server]
+    /// else the cluster's own registry]
     #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL", value_parser = SourcedParser(StringValueParser::new()))]
     registry: Option<Sourced<String>>,
 }
@@ -57,8 +57,10 @@ pub(in crate::commands) fn segment(subject: &str) -> String {
 impl RegistryArgs {
     pub(super) async fn open(&self) -> Result<RegistryConnection, CommandError> {
         let settings = self.connect.settings()?;
-        let named = self.url.named(&self.connect, &settings)?;
-        RegistryConnection::at(&named.unwrap_or_else(|| default_url(&settings)), &settings).await
+        if let Some(url) = self.url.named(&self.connect, &settings)? {
+            return RegistryConnection::at(&url, &settings).await;
+        }
+        Box::pin(registry_of(&Client::connect(settings).await?)).await
     }
 }
 
@@ -72,23 +74,7 @@ impl RegistryUrlArg {
         if let Some(url) = self.named(connect, client.config())? {
             return RegistryConnection::at(&url, client.config()).await;
         }
-        let cluster_id = client.view().cluster_id.clone().unwrap_or_default();
-        if let Ok(registry) = Box::pin(open_verified(
-            client,
-            &cluster_id,
-            default_url(client.config()),
-            false,
-        ))
-        .await
-        {
-            return Ok(registry);
-        }
-        let found = find(client, &ClusterBrokers::read(client).await?, None).await;
-        found.map_err(|why| {
-            CommandError::Failed(format!(
-                "cannot find the schema registry: {why}; name it with --registry"
-            ))
-        })
+        registry_of(client).await
     }
 
     pub(super) fn named(
@@ -117,6 +103,21 @@ impl RegistryUrlArg {
     }
 }
 
+/// The usual port is tried first, because reading the brokers' configs needs a permission.
+async fn registry_of(client: &Client) -> Result<RegistryConnection, CommandError> {
+    let cluster_id = client.view().cluster_id.clone().unwrap_or_default();
+    let usual = open_verified(client, &cluster_id, default_url(client.config()), false);
+    if let Ok(registry) = Box::pin(usual).await {
+        return Ok(registry);
+    }
+    let brokers = ClusterBrokers::read(client).await?;
+    Box::pin(find(client, &brokers, None)).await.map_err(|why| {
+        CommandError::Failed(format!(
+            "cannot find the schema registry: {why}; name it with --registry"
+        ))
+    })
+}
+
 fn default_url(settings: &ClientConfig) -> String {
     let address = settings
         .bootstrap
@@ -126,7 +127,11 @@ fn default_url(settings: &ClientConfig) -> String {
 }
 
 impl RegistryConnection {
-    async fn at(url: &str, settings: &ClientConfig) -> Result<RegistryConnection, CommandError> {
+    /// Sends nothing yet.
+    pub(in crate::commands) async fn at(
+        url: &str,
+        settings: &ClientConfig,
+    ) -> Result<RegistryConnection, CommandError> {
         let url = named_url(url)?;
         let parsed = parse_url(&url).map_err(CommandError::failed)?;
         let mut security = HttpSecurity::open(&settings.security, &parsed)
