@@ -12,9 +12,9 @@ use crate::operations::{
     DescribeStreamsGroup, DescribedConsumerGroup, DescribedGroup, DescribedStreamsGroup,
     FindTopicReaders, ForgetShareTopics, GroupRejection, GroupStep, Heartbeat, JoinGroup,
     JoinGroupError, JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups, ListedGroup,
-    OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult, OffsetFetch,
-    OffsetFetchTopicResult, OperationContext, PatternsResolved, ShareDeletion, ShareHeartbeat,
-    ShareHeartbeatReply, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
+    LowerOffsets, OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult,
+    OffsetFetch, OffsetFetchTopicResult, OperationContext, PatternsResolved, ShareDeletion,
+    ShareHeartbeat, ShareHeartbeatReply, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
     StreamsHeartbeat, StreamsHeartbeatReply, SyncGroup, SyncedGroup, TopicReader, TopicsDeleted,
     expire_join, expire_member, expire_offsets, expire_session, expire_sync,
     extend_initial_rebalance, set_retention_timer, start_sessions,
@@ -59,6 +59,8 @@ pub enum GroupInput {
     OffsetDelete(OffsetDelete),
     /// Topics were deleted: their offsets are removed.
     TopicsDeleted(TopicsDeleted),
+    /// Partitions are about to lose their last records in an unclean election.
+    LowerOffsets(LowerOffsets),
     /// A topic grows, or is about to.
     FindTopicReaders(FindTopicReaders),
     /// The topics and settings as they are now; it gets no reply. Modern groups are
@@ -141,6 +143,10 @@ pub enum GroupReply {
     TopicsDeleted {
         /// Whether all offsets were removed. If not, they did not fit one batch: send the input
         /// again.
+        complete: bool,
+    },
+    LowerOffsets {
+        /// If not, send the input again.
         complete: bool,
     },
     /// It is `None` if the offsets of the new partitions did not fit one batch: send the input again.
@@ -231,6 +237,10 @@ impl StateMachine for GroupStateMachine {
             GroupInput::ShareTopicsDeleted(deleted) => {
                 let reply = deleted.decide(step);
                 out.reply(GroupReply::ShareTopicsDeleted(reply));
+            }
+            GroupInput::LowerOffsets(lower) => {
+                let complete = lower.decide(step);
+                out.reply(GroupReply::LowerOffsets { complete });
             }
             GroupInput::Cluster(facts) => {
                 if step.volatile.set_facts(facts) {

@@ -351,6 +351,8 @@ fn two_of_three(_: &BrokerProcess) {
     produce_numbers(&survivor, "elsewhere", 0..10);
     let group = json_lines(&ottla_at(&survivor, "group describe g --json").succeed()).remove(0);
     assert_eq!(group["lag"], 100, "the group has kept its offsets: {group}");
+    let ahead = json_lines(&ottla_at(&survivor, "group describe ahead --json").succeed()).remove(0);
+    assert_eq!(ahead["lag"], 10, "the group skips no new record: {ahead}");
     wait_for_finding(&survivor, "recovering");
     cluster.brokers()[0].kill();
     cluster.brokers()[0].start_again().expect("it starts alone");

@@ -1,11 +1,11 @@
 //! Compares the end at which a partition would continue with what the object store and the consumer groups have seen.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use ottla_group_coordinator::machine::GroupStateMachine;
+use ottla_group_coordinator::operations::PartitionEnds;
 use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
@@ -21,9 +21,6 @@ use crate::shard::read_local_state;
 const STORE_READS_AT_ONCE: usize = 16;
 /// The number of committed offsets that a plan lists.
 const GROUP_OFFSETS_MAX: usize = 1_000;
-
-/// The end offset at which each partition would continue, by topic and partition.
-pub(crate) type PlannedEnds = BTreeMap<String, BTreeMap<i32, Offset>>;
 
 impl Recovery {
     /// Keeps each tiered partition offline if it would reuse offsets whose records are safe in the object store.
@@ -56,11 +53,7 @@ impl Recovery {
         image: &MetadataImage,
         plans: &[PartitionPlan],
     ) -> Result<Vec<GroupBeyondEnd>, String> {
-        let mut ends = PlannedEnds::new();
-        for (plan, end) in plans.iter().filter_map(|it| Some((it, it.lossy_end()?))) {
-            let of_topic = ends.entry(plan.topic.clone()).or_default();
-            of_topic.insert(plan.partition, end);
-        }
+        let ends = lossy_ends(plans);
         let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| !ends.is_empty()) else {
             return Ok(Vec::new());
         };
@@ -89,6 +82,19 @@ impl Recovery {
     }
 }
 
+/// The ends of the partitions that may lose records.
+pub(super) fn lossy_ends<'a>(plans: impl IntoIterator<Item = &'a PartitionPlan>) -> PartitionEnds {
+    let mut ends = PartitionEnds::new();
+    for (plan, end) in plans
+        .into_iter()
+        .filter_map(|it| Some((it, it.lossy_end()?)))
+    {
+        let of_topic = ends.entry(plan.topic.clone()).or_default();
+        of_topic.insert(plan.partition, end);
+    }
+    ends
+}
+
 /// `stored_end` is `None` if the store has no records of this cluster's partition.
 fn reason_to_stay_offline(end: Offset, stored_end: io::Result<Option<Offset>>) -> Option<String> {
     match stored_end {
@@ -105,7 +111,10 @@ fn reason_to_stay_offline(end: Offset, stored_end: io::Result<Option<Offset>>) -
 }
 
 /// Reads a replica of a partition of the offsets topic. Blocks.
-pub(super) fn find_groups_beyond(log: &Log, ends: &PlannedEnds) -> io::Result<Vec<GroupBeyondEnd>> {
+pub(super) fn find_groups_beyond(
+    log: &Log,
+    ends: &PartitionEnds,
+) -> io::Result<Vec<GroupBeyondEnd>> {
     let empty = GroupCoordinatorState::new(Arc::default());
     let replay = read_local_state::<GroupStateMachine>(log, empty).map_err(io::Error::other)?;
     let committed = replay.state().groups().flat_map(|(id, group)| {

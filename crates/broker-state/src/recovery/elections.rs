@@ -10,6 +10,7 @@ use ottla_metadata::image::{MetadataImage, PartitionRegistration, TopicImage};
 use ottla_metadata::operations::{
     ChosenLeader, FORCED_LEADERS_PER_REQUEST_MAX, ForceLeaders, MetadataError,
 };
+use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::extensions::recovery::{ForcedLeader, PartitionPlan, PlannedAction};
 use ottla_protocol::{ErrorCode, NodeId};
 use ottla_storage::PartitionIdentity;
@@ -17,6 +18,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::choice::{Survivor, Survivors};
+use super::consequences::lossy_ends;
 use super::service::{DescribedLog, LogName};
 use super::{LOGGER, Recovery, SurvivorRequest};
 
@@ -124,26 +126,62 @@ impl Recovery {
         surveyed
     }
 
-    /// Has the controller record the chosen leaders. Returns the outcome of each election, in the same order.
+    /// Carries out the elections. Returns the outcome of each, in the same order.
+    ///
+    /// A partition that may lose records gets its leader only after the offsets of its groups have been lowered. The others
+    /// come first, because the coordinators of those groups can be among them.
     pub fn force_leaders<'a>(
         &'a self,
         elections: &'a [UncleanElection],
     ) -> BoxFuture<'a, Vec<Result<(), MetadataError>>> {
         Box::pin(async move {
-            let mut outcomes = Vec::with_capacity(elections.len());
-            for some in elections.chunks(FORCED_LEADERS_PER_REQUEST_MAX) {
-                let partitions: Vec<_> = some.iter().filter_map(|it| it.chosen.clone()).collect();
-                let count = partitions.len();
-                let decided = self
-                    .parts
-                    .metadata
-                    .force_leaders(ForceLeaders { partitions });
-                let unavailable = |code| vec![Err(MetadataError::from_code(code)); count];
-                let mut decided = decided.await.unwrap_or_else(unavailable).into_iter();
-                outcomes.extend(some.iter().map(|election| election.report(&mut decided)));
+            let (later, first): (Vec<_>, Vec<_>) =
+                elections.iter().partition(|it| it.affects_groups());
+            let mut first = self.record_leaders(&first).await.into_iter();
+            let lowered = match &later[..] {
+                [] => Ok(()),
+                later => {
+                    let ends = lossy_ends(later.iter().map(|it| &it.plan));
+                    self.lower_offsets(&ends).await
+                }
+            };
+            let mut later = match lowered {
+                Ok(()) => self.record_leaders(&later).await,
+                Err(reason) => {
+                    let error = MetadataError::new(ErrorCode::EligibleLeadersNotAvailable, reason);
+                    vec![Err(error); later.len()]
+                }
             }
-            outcomes
+            .into_iter();
+            let outcomes = elections.iter().filter_map(|it| {
+                if it.affects_groups() {
+                    later.next()
+                } else {
+                    first.next()
+                }
+            });
+            outcomes.collect()
         })
+    }
+
+    /// Has the controller record the chosen leaders.
+    async fn record_leaders(
+        &self,
+        elections: &[&UncleanElection],
+    ) -> Vec<Result<(), MetadataError>> {
+        let mut outcomes = Vec::with_capacity(elections.len());
+        for some in elections.chunks(FORCED_LEADERS_PER_REQUEST_MAX) {
+            let partitions: Vec<_> = some.iter().filter_map(|it| it.chosen.clone()).collect();
+            let count = partitions.len();
+            let decided = self
+                .parts
+                .metadata
+                .force_leaders(ForceLeaders { partitions });
+            let unavailable = |code| vec![Err(MetadataError::from_code(code)); count];
+            let mut decided = decided.await.unwrap_or_else(unavailable).into_iter();
+            outcomes.extend(some.iter().map(|election| election.report(&mut decided)));
+        }
+        outcomes
     }
 
     /// Waits until all these groups have a leader. Returns whether that was before the deadline.
@@ -168,6 +206,10 @@ impl UncleanElection {
                 ..
             }
         )
+    }
+
+    fn affects_groups(&self) -> bool {
+        self.plan.lossy_end().is_some() && !is_internal(&self.plan.topic)
     }
 
     /// Takes this election's outcome from those of the controller, and logs it.

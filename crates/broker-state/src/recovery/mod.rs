@@ -7,6 +7,7 @@
 //! - [`choice`] decides whether the surviving replicas can elect a leader, and otherwise chooses one. It is pure.
 //! - [`elections`] surveys the replicas of leaderless partitions, and carries out unclean elections.
 //! - [`consequences`] compares the planned ends with the object store and with the offsets of consumer groups.
+//! - [`readers`] lowers the offsets of groups before a partition continues without its last records.
 //! - [`majority`] implements `ottla recover majority`.
 //! - [`monitor`] acts on what handshakes reveal, and reports it.
 
@@ -18,6 +19,7 @@ mod elections;
 mod generations;
 mod majority;
 mod monitor;
+mod readers;
 mod service;
 
 pub use copy::{CopiedDirectory, CopyError};

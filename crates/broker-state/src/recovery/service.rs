@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ottla_config::Config;
+use ottla_group_coordinator::operations::PartitionEnds;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
@@ -22,13 +23,16 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::consequences::{PlannedEnds, find_groups_beyond};
+use super::consequences::find_groups_beyond;
 use super::monitor::Observations;
+use super::readers::lower_here;
 use super::{MajorityResponse, SavedDirectoryState};
+use crate::context::BrokerContext;
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::{
     ControllerRequest, METADATA_GROUP_ID, MetadataHandle, PeerDiscovery, encode_request,
 };
+use crate::partitions::PartitionId;
 use crate::tiering::TieredStorage;
 
 /// The components that recovery works with. They all exist before the broker has registered.
@@ -50,6 +54,8 @@ pub struct RecoveryParts {
 pub struct Recovery {
     pub(super) parts: RecoveryParts,
     pub(super) me: NodeId,
+    /// It is set when the coordinators have started.
+    broker: OnceLock<Weak<BrokerContext>>,
     /// The lock is held for a single draw.
     pub(super) random: Mutex<Random>,
     /// Lock order: nothing else is locked while it is held.
@@ -66,7 +72,9 @@ pub(crate) enum SurvivorRequest {
     /// Rejects these log directories from now on, also after a restart. The response is empty.
     Revoke(Vec<Uuid>),
     /// The response lists the committed offsets in this partition of the offsets topic that are beyond these ends.
-    FindGroupsBeyond(LogName, PlannedEnds),
+    FindGroupsBeyond(LogName, PartitionEnds),
+    /// The coordinator of this partition lowers the offsets of its groups to these ends. The response is empty.
+    LowerOffsets(PartitionId, PartitionEnds),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,6 +99,7 @@ impl Recovery {
         let recovery = Arc::new(Recovery {
             me: parts.config.node_id,
             parts,
+            broker: OnceLock::new(),
             random: Mutex::new(random),
             observations: Mutex::default(),
             recovering: tokio::sync::Mutex::default(),
@@ -99,6 +108,11 @@ impl Recovery {
         let handler = Box::new(service.clone());
         recovery.parts.peers.set_operator_handler(Some(handler));
         recovery
+    }
+
+    /// Lets recoveries reach the coordinators of this broker.
+    pub fn attach(&self, broker: &Arc<BrokerContext>) {
+        self.broker.get_or_init(|| Arc::downgrade(broker));
     }
 
     /// Sends a request to a broker, which may be this one. An error names the broker.
@@ -138,6 +152,10 @@ impl Recovery {
             SurvivorRequest::FindGroupsBeyond(name, ends) => {
                 let found = self.inspect(name, move |log| find_groups_beyond(log, &ends));
                 to_json(&found.await.map(Option::unwrap_or_default))
+            }
+            SurvivorRequest::LowerOffsets(id, ends) => {
+                let broker = self.broker.get().and_then(Weak::upgrade);
+                to_json(&Box::pin(lower_here(broker, id, ends)).await)
             }
         })
     }

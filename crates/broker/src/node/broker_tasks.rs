@@ -74,6 +74,7 @@ pub(super) async fn start(
     });
     transaction_service.start(&broker);
     share_service.start(&broker);
+    broker.storage.recovery.attach(&broker);
     subsystems.started(
         "share partitions",
         ShareTasks::start(&broker).stop().map(Ok),

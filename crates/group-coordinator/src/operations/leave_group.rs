@@ -96,7 +96,7 @@ impl OperationContext<'_> {
         Ok(())
     }
 
-    fn rebalance_after_leave(&mut self) {
+    pub(super) fn rebalance_after_leave(&mut self) {
         match self.group.phase {
             GroupPhase::Empty => {}
             GroupPhase::PreparingRebalance { .. } => self.maybe_complete_join(),

@@ -13,6 +13,7 @@ mod join_group;
 mod leave_group;
 mod limits;
 mod list_groups;
+mod lower_offsets;
 mod modern;
 mod offset_commit;
 mod offset_delete;
@@ -42,6 +43,7 @@ pub use join_group::{JoinGroup, JoinGroupError, JoinedGroup, JoinedMember};
 pub use leave_group::{LeaveGroup, LeaveMemberResult, LeavingMember};
 pub use limits::PENDING_MEMBERS_MAX;
 pub use list_groups::{ListGroups, ListedGroup};
+pub use lower_offsets::{LowerOffsets, PartitionEnds};
 pub(crate) use modern::{GroupStep, expire_member, start_sessions};
 pub use modern::{HeartbeatSender, JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
 pub use offset_commit::{

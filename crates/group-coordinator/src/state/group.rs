@@ -133,6 +133,20 @@ impl LoggedGroup {
         partitions.flat_map(|(&partition, pending)| pending.values().map(move |it| (partition, it)))
     }
 
+    /// The offsets that open transactions would give a partition, with their producer IDs.
+    pub(crate) fn effective_pending_offsets(
+        &self,
+        key: &OffsetCommitKey,
+    ) -> impl Iterator<Item = (i64, &OffsetCommitValue)> {
+        let partitions = self.pending.get(&key.topic);
+        let pending = partitions.and_then(|it| it.get(&key.partition));
+        let effective = pending
+            .into_iter()
+            .flatten()
+            .filter(|(_, it)| !it.is_superseded);
+        effective.map(|(producer_id, it)| (*producer_id, &it.value))
+    }
+
     /// The keys of all offsets, including those of open transactions.
     pub fn offset_keys(&self, group_id: &str) -> BTreeSet<OffsetCommitKey> {
         let committed = self.offsets.iter();

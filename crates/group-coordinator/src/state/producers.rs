@@ -75,7 +75,7 @@ impl TransactionalProducers {
         }
     }
 
-    fn epoch(&self, producer_id: i64) -> Option<ProducerEpoch> {
+    pub(crate) fn epoch(&self, producer_id: i64) -> Option<ProducerEpoch> {
         let open = self.open.get(&producer_id).map(|open| open.epoch);
         let ended = self.ended.get(&producer_id).map(|ended| ended.epoch);
         open.max(ended)

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::admin::CommittedOffset;
-use ottla_client::{ClientError, IsolationLevel, OffsetSpec};
+use ottla_client::{ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_iceberg::data_file::DataFileWriter;
 use ottla_iceberg::error::TableError;
 use ottla_iceberg::metadata::TableMetadata;
@@ -81,7 +81,9 @@ impl Writer<'_> {
         self.job.confirm_leadership().await?;
         let table = Box::pin(self.open()).await?;
         let (base, ends) = (table.metadata.position()?, self.ends().await?);
-        if ends
+        if let Some((partition, end)) = self.find_lowered(&base).await? {
+            return Err(Box::pin(self.halt(&base, partition, end)).await?);
+        } else if ends
             .iter()
             .any(|(partition, end)| base.offset(*partition) > *end)
         {
@@ -151,21 +153,10 @@ impl Writer<'_> {
     }
 
     async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, CaptureError> {
-        let (broker, group) = (&self.job.runner.broker, &self.job.group);
-        let committed =
-            self.as_administrator(
-                async |client| match client.admin().group_offsets(group).await {
-                    Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
-                        Ok(BTreeMap::new())
-                    }
-                    offsets => offsets,
-                },
-            );
-        let committed: Vec<_> = committed.await?.into_values().collect::<Result<_, _>>()?;
-        if committed.iter().any(|it| {
-            it.metadata
-                .parse()
-                .is_ok_and(|restart_ms: i64| restart_ms >= source.restart_ms)
+        let (broker, committed) = (&self.job.runner.broker, self.group_offsets().await?);
+        if committed.values().any(|it| {
+            let first = it.metadata.split(' ').next();
+            first.and_then(|it| it.parse().ok()) >= Some(source.restart_ms)
         }) {
             return Err(CaptureError::Dropped);
         } else if self.job.name.partition != 0 {
@@ -225,7 +216,33 @@ impl Writer<'_> {
         Ok(offsets.into_values().collect())
     }
 
-    /// The log has lost records that the table has. The table records that, because the log will grow beyond them.
+    async fn group_offsets(
+        &self,
+    ) -> Result<BTreeMap<TopicPartition, CommittedOffset>, CaptureError> {
+        self.as_administrator(async |client| {
+            match client.admin().group_offsets(&self.job.group).await {
+                Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
+                    Ok(BTreeMap::new())
+                }
+                offsets => offsets?.into_iter().map(|(at, it)| Ok((at, it?))).collect(),
+            }
+        })
+        .await
+    }
+
+    /// A partition whose offset in the group a recovery has lowered, and its end at that time. It may have grown since.
+    async fn find_lowered(&self, base: &TablePosition) -> Result<Option<(i32, i64)>, CaptureError> {
+        let committed = self.group_offsets().await?;
+        Ok(self.own_partitions().find_map(|partition| {
+            let found = committed.get(&self.partition(partition))?;
+            let (restart_ms, copied) = found.metadata.split_once(' ')?;
+            let is_lowered = restart_ms.parse() == Ok(base.source.restart_ms)
+                && copied.parse().is_ok_and(|it: i64| it > found.offset.0);
+            (is_lowered && base.offset(partition) > found.offset.0)
+                .then_some((partition, found.offset.0))
+        }))
+    }
+
     async fn halt_if_ahead(&self, base: &TablePosition) -> Result<(), CaptureError> {
         let find = async || {
             let ends = self
@@ -247,6 +264,17 @@ impl Writer<'_> {
         let Some((partition, end)) = find().await? else {
             return Ok(());
         };
+        Err(self.halt(base, partition, end).await?)
+    }
+
+    /// The log has lost records that the table has. The table records that, because the log will grow beyond them.
+    /// Returns the error with which the capture waits.
+    async fn halt(
+        &self,
+        base: &TablePosition,
+        partition: i32,
+        end: i64,
+    ) -> Result<CaptureError, CaptureError> {
         self.job.confirm_leadership().await?;
         let table = self.table.reload().await?;
         let (mut position, offset) = (table.metadata.position()?, base.offset(partition));
@@ -258,7 +286,7 @@ impl Writer<'_> {
             position.halted = Some(reason.clone());
             Box::pin(self.table.set_position(table, position)).await?;
         }
-        Err(TableError::Halted(reason).into())
+        Ok(TableError::Halted(reason).into())
     }
 
     /// Returns the newest table.
@@ -340,14 +368,15 @@ impl Writer<'_> {
         }
     }
 
-    /// The metadata of an offset says that the table has existed since the last restart.
+    /// The metadata of an offset says that the table has existed since the last restart. It also repeats the offset, so
+    /// that the capture notices when a recovery lowers it.
     async fn copy_to_group(
         &self,
         offsets: &BTreeMap<i32, i64>,
         position: &TablePosition,
     ) -> Result<(), CaptureError> {
         let committed = |offset| CommittedOffset {
-            metadata: position.source.restart_ms.to_string(),
+            metadata: format!("{} {offset}", position.source.restart_ms),
             ..CommittedOffset::new(Offset(offset))
         };
         let offsets = offsets

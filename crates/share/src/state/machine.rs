@@ -9,7 +9,7 @@ use super::{
     ShareProgress, ShareSnapshot, ShareStateChange, ShareStateError, ShareStateOperation,
     ShareStateRecord,
 };
-use crate::batches::StateBatches;
+use crate::batches::{StateBatch, StateBatches};
 use crate::key::SharePartitionKey;
 
 #[derive(Debug)]
@@ -46,6 +46,8 @@ pub enum ShareStateInput {
     /// All share partitions, without batches.
     List,
     TopicsDeleted(BTreeSet<TopicId>),
+    /// These partitions are about to continue at these offsets, so what is known about later records is forgotten.
+    LowerOffsets(BTreeMap<(TopicId, i32), Offset>),
     /// Writes old snapshots again, so that the log before them is not needed any more.
     Prune,
 }
@@ -57,6 +59,10 @@ pub enum ShareStateReply {
     Operation(Result<Option<ShareSnapshot>, ShareStateError>),
     List(Vec<(SharePartitionKey, ShareSnapshot)>),
     TopicsDeleted {
+        /// If not, the rest did not fit the batch: send the input again.
+        is_complete: bool,
+    },
+    LowerOffsets {
         /// If not, the rest did not fit the batch: send the input again.
         is_complete: bool,
     },
@@ -90,6 +96,32 @@ impl StoredPartition {
             written_ms: now.0,
             ..self.snapshot()
         })
+    }
+
+    /// The snapshot without the records from `end` on, if that differs. Its time of creation fences an earlier leader.
+    fn ending_at(&self, end: Offset, now: Timestamp) -> Option<ShareStateChange> {
+        let start_offset = self.summary.progress.start_offset;
+        if start_offset <= end && self.batches.iter().all(|it| it.end <= end) {
+            return None;
+        }
+        let kept = self.batches.iter().filter(|it| it.first < end);
+        let batches = Vec::from_iter(kept.map(|it| StateBatch {
+            end: it.end.min(end),
+            ..*it
+        }));
+        let finished = batches.iter().filter(|it| it.state.is_finished());
+        let finished_count: i64 = finished.map(|it| it.end - it.first).sum();
+        Some(ShareStateChange::Snapshot(ShareSnapshot {
+            snapshot_epoch: self.summary.snapshot_epoch.saturating_add(1),
+            created_ms: now.0,
+            written_ms: now.0,
+            progress: ShareProgress {
+                start_offset: start_offset.min(end),
+                finished_count: i32::try_from(finished_count).unwrap_or(i32::MAX),
+                batches,
+            },
+            ..self.summary.clone()
+        }))
     }
 
     pub(super) fn update(&mut self, progress: &ShareProgress) {
@@ -137,6 +169,13 @@ impl StateMachine for ShareStateMachine {
                 is_complete: all.all(|(key, _)| {
                     !topics.contains(&key.topic_id)
                         || try_append(key, ShareStateChange::Tombstone, out)
+                }),
+            },
+            ShareStateInput::LowerOffsets(ends) => ShareStateReply::LowerOffsets {
+                is_complete: all.all(|(key, stored)| {
+                    let end = ends.get(&(key.topic_id, key.partition));
+                    let change = end.and_then(|end| stored.ending_at(*end, now));
+                    change.is_none_or(|change| try_append(key, change, out))
                 }),
             },
             ShareStateInput::Prune => ShareStateReply::Prune {

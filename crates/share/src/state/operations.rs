@@ -1,7 +1,7 @@
 //! What can be done with the stored state of one share partition.
 //!
 //! A new leader reads the state, which stores its leader epoch: so its read comes after the last write of
-//! the leader before. Only an initialization lowers the start offset, or changes the state epoch.
+//! the leader before. Of these operations, only an initialization lowers the start offset, or changes the state epoch.
 
 use std::cmp::Ordering;
 

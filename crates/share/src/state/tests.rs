@@ -228,3 +228,22 @@ fn a_pruned_log_replays_to_the_same_state_and_an_idle_one_stops_growing() {
         assert_eq!(harness.prune(), needed_from);
     }
 }
+
+#[test]
+fn what_is_known_about_records_beyond_a_new_end_is_forgotten() {
+    let acknowledged = |first, last| StateBatch::from_fields(first, last, 2, 1).unwrap();
+    for (end, start, batches) in [
+        (60, 5, vec![acknowledged(7, 49)]),
+        (10, 5, vec![acknowledged(7, 9)]),
+        (3, 3, vec![]),
+    ] {
+        let (mut harness, mut progress) = (ShareStateHarness::new(), write((2, 5), 5));
+        progress.progress.batches = vec![acknowledged(7, 49)];
+        harness.write(progress).unwrap();
+        let ends = [((key(0).topic_id, 0), Offset(end))].into();
+        let reply = harness.0.execute(ShareStateInput::LowerOffsets(ends));
+        assert_eq!(reply, ShareStateReply::LowerOffsets { is_complete: true });
+        let found = harness.ask(0, read(6)).unwrap().unwrap().progress;
+        assert_eq!((found.start_offset.0, found.batches), (start, batches));
+    }
+}

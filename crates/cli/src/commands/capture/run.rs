@@ -338,7 +338,7 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
     )
     .await?;
     let (mut patience, mut progress) = (Patience::default(), None);
-    // The metadata of an offset is the time of the last restart that the table has seen.
+    // The metadata of an offset begins with the time of the last restart that the table has seen.
     let group = ConfigResource::Group(job.group());
     let configs = client.admin().describe_configs(&group, false).await?;
     let restart_ms = configs
@@ -351,7 +351,9 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
             committed
                 .get(partition)
                 .and_then(|it| it.as_ref().ok())
-                .filter(|it| it.metadata.parse().ok() >= restart_ms)
+                .filter(|it| {
+                    it.metadata.split(' ').next().and_then(|it| it.parse().ok()) >= restart_ms
+                })
                 .map(|it| it.offset)
         };
         let left: u64 = ends

@@ -1,4 +1,4 @@
-//! Finds the consumer groups that would skip records after a recovery.
+//! Finds the consumer groups whose offsets a recovery lowers.
 
 use std::collections::BTreeMap;
 
@@ -43,9 +43,7 @@ pub(super) async fn beyond_end(
 /// `None` means that the committed offsets could not be read.
 pub(super) fn lines(found: Option<&[GroupBeyondEnd]>) -> Vec<String> {
     let Some(found) = found else {
-        return vec![
-            "The committed offsets could not be read. Check them after the recovery.".to_owned(),
-        ];
+        return vec!["The groups that are beyond END cannot be listed now.".to_owned()];
     };
     let line = |it: &GroupBeyondEnd| {
         escaped(&format!(

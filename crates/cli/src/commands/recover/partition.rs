@@ -21,8 +21,8 @@ const GROUPS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Hold an unclean leader election for partitions that have lost their majority
 ///
 /// The most up-to-date replica that is running becomes the leader, and the records that it lacks are lost. The brokers
-/// of the other replicas must be fenced, or have new disks. The command shows where each partition would continue, and
-/// asks for confirmation. It needs the DESCRIBE and ALTER permissions on the cluster. If the metadata quorum has lost its
+/// of the other replicas must be fenced, or have new disks. The offsets of groups are lowered to the new end first. The
+/// command shows where each partition would continue, and asks for confirmation. It needs the DESCRIBE and ALTER permissions on the cluster. If the metadata quorum has lost its
 /// majority too, use `ottla recover majority`.
 #[derive(Args, Debug)]
 #[command(after_help = "\

@@ -30,8 +30,8 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
     }
     if plans.iter().any(|it| it.lossy_end().is_some()) {
         lines.push(
-            "New records will reuse the offsets of lost ones. A consumer group whose committed offset is beyond \
-             END would skip them: reset it with `ottla group reset-offsets` before producers resume."
+            "New records will reuse the offsets of lost ones. Groups that are beyond END are moved back to it first, \
+             and the members of consumer groups join again."
                 .to_owned(),
         );
     }
@@ -104,7 +104,7 @@ mod tests {
         let lossless = printed(Some(50), true, None);
         assert!(lossless.ends_with("none"), "{lossless}");
         let bounded = printed(Some(70), false, None);
-        assert!(bounded.contains("up to offset 69") && bounded.contains("reset-offsets"));
+        assert!(bounded.contains("up to offset 69") && bounded.contains("moved back"));
         let unknown = printed(None, false, Some(40));
         assert!(unknown.contains("unknown") && unknown.contains("open since offset 40"));
     }

@@ -262,9 +262,20 @@ fn affects_tasks(
 impl StreamsContext<'_> {
     /// Removes a member, and finishes the step.
     pub(crate) fn remove_member(&mut self, member_id: &MemberId) -> Result<(), GroupRejection> {
-        let member = self.group.members().get(member_id);
-        let had_endpoint = member.is_some_and(|it| it.details.endpoint.is_some());
-        self.delete_member(member_id);
+        self.remove_members([member_id.clone()])
+    }
+
+    /// The same for several members.
+    pub(crate) fn remove_members(
+        &mut self,
+        member_ids: impl IntoIterator<Item = MemberId>,
+    ) -> Result<(), GroupRejection> {
+        let mut had_endpoint = false;
+        for member_id in member_ids {
+            let member = self.group.members().get(&member_id);
+            had_endpoint |= member.is_some_and(|it| it.details.endpoint.is_some());
+            self.delete_member(&member_id);
+        }
         let details = self.group.epoch_details().cloned().unwrap_or_default();
         self.raise_epoch(self.group.metadata_hash(), details);
         self.finish()?;
