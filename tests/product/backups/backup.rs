@@ -63,7 +63,9 @@ fn three(kind: BrokerKind) -> ClusterProcesses {
 /// What a backup without records has, except where and when it was made.
 fn manifest_of(at: &str, directory: &Path) -> Value {
     let file = directory.join("manifest.backup");
-    ottla_at(at, "backup --force").arg(&file).succeed();
+    ottla_at(at, "backup --force --data=false")
+        .arg(&file)
+        .succeed();
     let mut manifest =
         json_lines(&offline(&["dump", "--json"]).arg(&file).succeed())[0]["manifest"].take();
     (manifest["cluster_id"], manifest["created_ms"]) = (Value::Null, Value::Null);

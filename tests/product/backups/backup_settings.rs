@@ -86,10 +86,10 @@ fn no_setting_rejects_or_deletes_restored_records() {
     restore("restore --topic forever --skip-config retention.ms --dry-run")
         .expect_error_text("so they are turned off")
         .expect_error_text("forever (retention.ms=604800000)");
-    restore("restore --skip configs --keep-expired")
+    restore("restore --skip configs")
         .expect_error_text("state (cleanup.policy=compact, retention.ms=-1)");
-    let dropped = "restore --topic expired --as dropped";
-    restore(dropped).expect_error_text("restore with --keep-expired");
+    let dropped = "restore --topic expired --as dropped --keep-expired=false";
+    restore(dropped).expect_error_text("delete restored records immediately");
     let new = RecordAccess::at(&target.bootstrap());
     for (topic, name, value) in [
         ("state", "cleanup.policy", "compact"),

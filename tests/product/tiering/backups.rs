@@ -38,6 +38,10 @@ pub(crate) fn add(suite: &mut Suite) {
         "a_partition_serves_nobody_until_it_is_restored",
         half_restored,
     );
+    suite.standalone(
+        "a_restore_from_the_store_keeps_records_that_have_expired",
+        expired,
+    );
     suite.standalone("a_backup_is_deleted_only_when_nothing_needs_it", cleanup);
     suite.standalone(
         "repartition_records_stay_until_a_round_has_passed_them",
@@ -241,6 +245,43 @@ fn whole_cluster() {
     assert_eq!(kept.sum::<Result<f64, _>>(), Ok(0.0));
     run(&at, "store restore-topic table --as second --yes");
     assert_eq!(table(&at, "second"), table(&at, "table"));
+}
+
+fn expired() {
+    let store = DirectoryStore::new();
+    let old = start(on_demand(&store).with("log.retention.check.interval.ms", "3600000"));
+    // Their records are years old, and this broker does not get to its retention check.
+    TestTopic::create(&old.bootstrap(), "plain", "-p 1").produce(0..10);
+    let options = TIERED.replace(" -c retention.ms=-1", "");
+    TestTopic::create(&old.bootstrap(), "tiered", &options).produce(0..150);
+    store.expect_exactly(1, 1);
+    run(&old, "store backup");
+    for topic in ["plain", "tiered"] {
+        let restore = format!("store restore-topic {topic} --as {topic}-copy --yes");
+        run(&old, &restore).expect_text("retention.ms=-1");
+    }
+    run(
+        &old,
+        "store restore-topic plain --as chosen --yes -c retention.ms=1000",
+    )
+    .expect_text("retention.ms=1000");
+    run(&old, "store backup");
+    wait_for_checkpoints(&store);
+    drop(old);
+
+    let new = start(store.settings().with(RESTORE, &owner_of(&store)));
+    let at = new.bootstrap();
+    let witness = TestTopic::create(&at, "witness", "-p 1");
+    witness.produce(0..10);
+    witness.wait_for(OffsetSpec::Earliest, 10);
+    for (topic, end) in [
+        ("plain", 10),
+        ("plain-copy", 10),
+        ("tiered", 100),
+        ("tiered-copy", 100),
+    ] {
+        TestTopic::existing(&at, topic).expect(0..end);
+    }
 }
 
 fn left_empty() {

@@ -1,4 +1,4 @@
-//! Keeps a restore from deleting records because the new brokers have other defaults than the lost ones. Pure.
+//! Keeps a restore from deleting records because they have expired, or the new brokers have other defaults. Pure.
 //!
 //! The checkpoint saves the defaults that decide how long records are kept. They are config records of a broker that cannot
 //! exist, so they are written atomically with the topics, and releases that do not know them skip them.
@@ -7,6 +7,7 @@ use ottla_metadata::config::{DynamicBrokerConfigs, InvalidConfig, TopicConfigDef
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_metadata::record::{ConfigRecord, MetadataRecord};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::store_command::RestoredPartition;
 use ottla_protocol::extensions::store_report::BACKUP;
 
 const RESOURCE: &str = "effective.topic.defaults";
@@ -109,6 +110,37 @@ impl RestoreDefaults {
         let target = values(&self.target, false);
         wanted.retain(|key, value| !own.contains_key(key) && target.get(key) != Some(value));
         wanted
+    }
+
+    /// The `retention.ms` of a topic, if it would delete restored records at once. A waiting topic deletes only what it has
+    /// delivered.
+    pub(super) fn exceeded_retention_ms(
+        &self,
+        configs: &Configs,
+        partitions: &[RestoredPartition],
+        now_ms: i64,
+    ) -> Option<i64> {
+        let config = self.target.resolve(configs);
+        let oldest_ms = partitions.iter().filter_map(|it| it.oldest_ms).min()?;
+        let is_exceeded = (0..now_ms.saturating_sub(oldest_ms)).contains(&config.retention_ms);
+        (is_exceeded && config.cleanup.delete && config.forwarding.is_none())
+            .then_some(config.retention_ms)
+    }
+
+    /// The changes that turn `retention.ms` off. A tiered topic keeps no more on the disks than before.
+    pub(super) fn unlimited_retention(&self, configs: &Configs) -> Configs {
+        let config = self.target.resolve(configs);
+        let mut changes = Configs::from([("retention.ms".to_owned(), "-1".to_owned())]);
+        if config.remote_storage_enable {
+            let local_ms = match config.local_retention_ms {
+                // While copying is disabled, the two retentions are equal.
+                _ if config.remote_log_copy_disable => -2,
+                -2 => config.retention_ms,
+                own => own,
+            };
+            changes.insert("local.retention.ms".to_owned(), local_ms.to_string());
+        }
+        changes
     }
 
     /// The changes that make a topic's configs valid without deleting more records. A change of the lost cluster's

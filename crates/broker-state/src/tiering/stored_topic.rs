@@ -90,6 +90,8 @@ pub(super) struct StoredTopic<'a> {
     saved: &'a TopicImage,
     /// The configs that the saved topic does not have.
     added: Configs,
+    /// The `retention.ms` that would have deleted restored records at once.
+    disabled_retention_ms: Option<i64>,
     /// Empty if the topic begins like a new one.
     pub(super) partitions: Vec<RestoredPartition>,
     /// `None` unless the records of a partition come from it.
@@ -97,11 +99,12 @@ pub(super) struct StoredTopic<'a> {
 }
 
 pub(super) fn summarize(log: &StoredLog) -> RestoredPartition {
-    let newest = log.manifest.remote.segments.last();
+    let segments = &log.manifest.remote.segments;
     RestoredPartition {
         start: log.manifest.log_start_offset,
         end: log.manifest.next_offset,
-        newest_ms: newest.map(|segment| segment.newest_ms),
+        newest_ms: segments.last().map(|segment| segment.newest_ms),
+        oldest_ms: segments.first().map(|segment| segment.newest_ms),
         missing_segments: log.missing_segments,
         ..RestoredPartition::default()
     }
@@ -123,6 +126,7 @@ impl<'a> StoredTopic<'a> {
         let mut topic = StoredTopic {
             saved,
             added: Configs::new(),
+            disabled_retention_ms: None,
             partitions: Vec::new(),
             backup: None,
         };
@@ -165,6 +169,12 @@ impl<'a> StoredTopic<'a> {
             topic.backup = backup
                 .merge_into(&mut topic.partitions, is_tiered)
                 .then_some(backup);
+        }
+        let configs = topic.configs();
+        topic.disabled_retention_ms =
+            defaults.exceeded_retention_ms(&configs, &topic.partitions, now_ms);
+        if topic.disabled_retention_ms.is_some() {
+            topic.added.extend(defaults.unlimited_retention(&configs));
         }
         Ok(topic)
     }
@@ -248,7 +258,13 @@ impl<'a> StoredTopic<'a> {
             target: LOGGER, %topic, with_records = self.complete_until_ms().is_some(), from_backup = self.backup.is_some(), ?offsets, until = until.map(tracing::field::debug),
             "Restored topic {number} of {count}"
         );
-        if !self.added.is_empty() {
+        if let Some(retention_ms) = self.disabled_retention_ms {
+            tracing::warn!(
+                target: LOGGER, %topic, retention_ms, configs = ?self.added,
+                "Added configs to the restored topic, because its retention.ms would have deleted restored records at \
+                 once; set it again with `ottla config alter topic` when you no longer need them"
+            );
+        } else if !self.added.is_empty() {
             let reason = if defaults.are_known() {
                 "so that it keeps its records as the lost cluster did"
             } else {

@@ -77,6 +77,7 @@ pub(super) async fn restore(
         was_restored_before: restored_from == Some(source.id),
         partitions: Vec::new(),
         configs: Vec::new(),
+        disabled_retention_ms: None,
     };
     if result.was_restored_before {
         let loading = origin
@@ -91,7 +92,8 @@ pub(super) async fn restore(
         )));
     }
     let found = read_source(commands, &image, &backups, source, &request).await?;
-    let configs = configs_for(commands, source, &request)?;
+    let (configs, disabled_ms) = configs_for(commands, source, &request, &found.partitions)?;
+    result.disabled_retention_ms = disabled_ms;
     let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
     let spec = spec_for(commands, &image, source, &request.name, count, &configs);
     (result.configs, result.partitions) = (configs.into_iter().collect(), found.partitions);
@@ -329,11 +331,13 @@ fn describe(sources: &[&SourceTopic]) -> String {
 }
 
 /// The saved configs, with those that keep the records as long as before although the cluster's defaults have changed.
+/// Also returns the `retention.ms` that is turned off, if the records have expired and the request does not set it.
 fn configs_for(
     commands: StoreCommands<'_>,
     source: &SourceTopic,
     request: &RestoreTopic,
-) -> io::Result<Configs> {
+    partitions: &[RestoredPartition],
+) -> io::Result<(Configs, Option<i64>)> {
     if request.configs.iter().any(|(key, _)| key == TIERED) {
         return Err(io::Error::other(format!(
             "{TIERED} cannot be set, because a restored topic is tiered only if its source was"
@@ -351,7 +355,14 @@ fn configs_for(
     configs.extend(defaults.additions(&configs, true));
     configs.extend(defaults.repairs(configs.clone()));
     configs.extend(request.configs.iter().cloned());
-    Ok(configs)
+    let is_chosen = request.configs.iter().any(|(key, _)| key == "retention.ms");
+    let exceeded_ms = defaults
+        .exceeded_retention_ms(&configs, partitions, commands.broker.clock.now_ms())
+        .filter(|_| !is_chosen);
+    if exceeded_ms.is_some() {
+        configs.extend(defaults.unlimited_retention(&configs));
+    }
+    Ok((configs, exceeded_ms))
 }
 
 fn spec_for(

@@ -114,6 +114,7 @@ impl CopyMethod {
 fn in_backup(kind: StateKind) -> Coverage {
     match kind {
         StateKind::Topics
+        | StateKind::Records
         | StateKind::Schemas
         | StateKind::Tenants
         | StateKind::Acls
@@ -122,11 +123,8 @@ fn in_backup(kind: StateKind) -> Coverage {
         | StateKind::TopicRules
         | StateKind::GroupConfigs
         | StateKind::Offsets => Whole,
-        StateKind::Records => Partly("With `--data`."),
         StateKind::Users => Partly("Without passwords."),
-        StateKind::Jobs => {
-            Partly("They are restored paused, and with their positions only with `--data`.")
-        }
+        StateKind::Jobs => Partly("They are restored paused."),
         StateKind::JobSecrets => LeftOut("Set them again."),
         StateKind::DelegationTokens | StateKind::Links => LeftOut("Create them again."),
     }

@@ -184,6 +184,9 @@ pub struct RestoredTopic {
     pub was_restored_before: bool,
     pub partitions: Vec<RestoredPartition>,
     pub configs: Vec<(String, String)>,
+    /// The `retention.ms` that is turned off, because it would delete restored records at once.
+    #[serde(default)]
+    pub disabled_retention_ms: Option<i64>,
 }
 
 /// What the cluster knows of a topic in the store.
@@ -210,6 +213,9 @@ pub struct RestoredPartition {
     pub end: Offset,
     /// The time of the newest record; `None` without records.
     pub newest_ms: Option<i64>,
+    /// The time from which retention counts for the object that expires first.
+    #[serde(default)]
+    pub oldest_ms: Option<i64>,
     pub missing_segments: usize,
     /// If the records come from a backup, the time at which the partition had them.
     #[serde(default)]

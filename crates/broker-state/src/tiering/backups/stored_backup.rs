@@ -225,6 +225,11 @@ impl TopicBackup {
                             .iter()
                             .map(|it| it.max_timestamp)
                             .rfind(|it| *it >= 0),
+                        oldest_ms: manifest
+                            .objects
+                            .iter()
+                            .map(|it| it.max_timestamp)
+                            .find(|it| *it >= 0),
                         missing_segments: damaged.len(),
                         backup_ms: self
                             .round_ms

@@ -5,6 +5,7 @@
 //! - [`collect`]: reading that from a cluster;
 //! - `jobs`: the positions of jobs, and the records that match them;
 //! - `ranges`: the offsets that are saved;
+//! - `size`: whether they fit on the disk;
 //! - [`brokers`] and [`registry`]: finding the cluster's schema registry;
 //! - [`permissions`]: checking permissions in advance;
 //! - [`file`]: the file's format.
@@ -18,5 +19,6 @@ pub(super) mod permissions;
 mod ranges;
 pub(super) mod registry;
 mod run;
+mod size;
 
 pub(crate) use run::BackupArgs;

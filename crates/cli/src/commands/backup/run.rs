@@ -5,7 +5,7 @@ use std::io::{self, BufWriter};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{ArgAction, Args};
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
@@ -18,7 +18,7 @@ use super::file::BackupWriter;
 use super::jobs::{self, LastTransactions};
 use super::manifest::{BackupManifest, BackupPart, HELD_RECORDS, OMITTED_RECORDS};
 use super::permissions::{NeededResource, denied};
-use super::registry;
+use super::{registry, size};
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
@@ -29,9 +29,9 @@ use crate::own_tenants::own_tenants;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
 
-/// Back up topics, configs, schemas, group offsets, ACLs, users and quotas to a file; --data includes the records
+/// Back up topics with their records, configs, schemas, group offsets, ACLs, users and quotas to a file
 ///
-/// This command works with any Kafka cluster, and clients can keep running. With --data, the backup contains
+/// This command works with any Kafka cluster, and clients can keep running. The backup contains
 /// the records that were committed when it started, up to the first open transaction of each partition. It includes
 /// only what your user has permission to see, and no passwords, because brokers never return them. The file is written
 /// under a temporary name and renamed when it is complete and synced to disk. Use `ottla dump` to inspect and verify
@@ -39,16 +39,16 @@ use crate::scan::{self, OffsetRanges, ScannedBatch};
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla backup monday.backup --data
-  ottla backup orders.backup --data --topic orders       back up one topic and its group offsets
-  ottla backup settings.backup -b kafka-1:9092 --skip groups")]
+  ottla backup monday.backup
+  ottla backup orders.backup --topic orders       back up one topic and its group offsets
+  ottla backup settings.backup --data=false       leave out the records")]
 pub(crate) struct BackupArgs {
     /// The backup file to write
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// Include the topics' records in the backup
-    #[arg(long)]
+    /// Whether to include the records; without them, groups are restored at offset 0
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
     data: bool,
 
     /// Back up only these topics, their group offsets and the schemas
@@ -106,6 +106,7 @@ impl BackupArgs {
             Default::default()
         };
         require_readable(&client, &ranges).await?;
+        Box::pin(size::require_room(&client, &ranges, self.directory())).await?;
         // After the end offsets, so that no record has a newer schema.
         if !skipped.contains(&BackupPart::Schemas) {
             manifest.schemas = Box::pin(read_schemas(&client, url.as_deref())).await?;
@@ -162,7 +163,7 @@ impl BackupArgs {
         let records = if self.data {
             format!("records spanning {offsets} offsets")
         } else {
-            "no records (use --data to include them)".to_owned()
+            "no records".to_owned()
         };
         let (file, summary) = (self.file.display(), manifest.summary());
         match bytes {
@@ -232,14 +233,15 @@ impl BackupArgs {
             writer.finish()?;
             file.sync_all()?;
             fs::rename(partial, &self.file)?;
-            let directory = self
-                .file
-                .parent()
-                .filter(|directory| !directory.as_os_str().is_empty());
-            File::open(directory.unwrap_or(Path::new(".")))?.sync_all()?;
+            File::open(self.directory())?.sync_all()?;
             Ok(file.metadata()?.len())
         };
         finish().map_err(in_file)
+    }
+
+    fn directory(&self) -> &Path {
+        let parent = self.file.parent().filter(|it| !it.as_os_str().is_empty());
+        parent.unwrap_or(Path::new("."))
     }
 
     fn partial_path(&self) -> PathBuf {

@@ -183,7 +183,7 @@ impl BackupContents {
         self.partitions.get(partition).map_or(0, |it| it.end)
     }
 
-    /// Translates the offsets of the manifest that this was made from.
+    /// Translates the offsets of the manifest that this was made from. None is beyond the end of its partition afterwards.
     pub(super) fn translate(&self, manifest: &mut BackupManifest) {
         for group in &mut manifest.groups {
             for committed in &mut group.offsets {

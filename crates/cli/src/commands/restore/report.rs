@@ -17,8 +17,6 @@ use crate::topic_configs::ConfigValues;
 
 pub(super) fn warnings(plan: &RestorePlan) {
     let manifest = &plan.manifest;
-    let groups = manifest.groups.iter().filter(|_| !manifest.has_data);
-    let ahead: Vec<String> = groups.map(|group| group.id.clone()).collect();
     let unknown = plan.topics.iter().filter(|it| it.settings.lacks_retention);
     let unknown: Vec<String> = unknown.map(|it| it.topic.name.clone()).collect();
     for (what, names) in [
@@ -34,11 +32,6 @@ pub(super) fn warnings(plan: &RestorePlan) {
         (
             "secret configs are not in the backup; set them with `ottla config alter`",
             &manifest.secret_configs,
-        ),
-        (
-            "the backup has committed offsets but no records, so these groups may skip new records until you run \
-             `ottla group reset-offsets`",
-            &ahead,
         ),
         (
             "these jobs are restored paused, with your permissions; start each with `ottla job resume`",
@@ -95,8 +88,7 @@ pub(super) fn warnings(plan: &RestorePlan) {
     // Each topic is named, because the user needs the values to set them again.
     for (what, topics) in [
         (
-            "some restored records are already past these retention limits, so the cluster can delete them \
-             immediately; to keep the records, restore with --keep-expired",
+            "because of --keep-expired=false, these retention limits delete restored records immediately",
             by_topic(plan, |it| &it.exceeded),
         ),
         (

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{ArgAction, Args};
 use ottla_client::Client;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_platform::clock::{Clock, SystemClock};
@@ -34,8 +34,8 @@ use crate::properties;
 /// A cluster other than Ottla numbers them from 0 instead, and group offsets are then translated to point at the
 /// same records. Do not start producers or consumers until the restore is complete.
 ///
-/// Topics keep the retention and cleanup policy that they had in the old cluster. If a limit would delete restored
-/// records at once, the restore warns before it starts. Use --keep-expired to turn such limits off.
+/// Topics keep the retention and cleanup policy that they had in the old cluster, except that a limit is turned off if
+/// it would delete restored records at once.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -62,8 +62,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long = "as", value_name = "NAME", requires = "topic")]
     new_name: Option<String>,
 
-    /// Turn off each retention limit that the restored records already exceed
-    #[arg(long)]
+    /// Whether to turn off each retention limit that the restored records already exceed
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
     keep_expired: bool,
 
     /// Number the records of each partition from 0, without gaps, and translate the group offsets
@@ -166,9 +166,7 @@ impl RestoreArgs {
         let marks_topics = topics::can_keep_offsets(client, &manifest.topics).await?;
         let keeps_offsets = marks_topics && !self.renumber && manifest.has_data;
         let contents = source.contents(&manifest, keeps_offsets)?;
-        if manifest.has_data {
-            contents.translate(&mut manifest);
-        }
+        contents.translate(&mut manifest);
         let progress = target::progress(client, source, &manifest, &contents).await?;
         let brokers = ClusterBrokers::read(client).await?;
         let rules = SettingRules {
@@ -232,7 +230,7 @@ impl RestoreArgs {
         rejections.extend(Box::pin(plan.check(client)).await?);
         if !rejections.is_empty() {
             rejections.push(
-                "use --skip, --skip-config or --replication-factor to change what is restored, or --topic with --as for another name"
+                "use --skip, --skip-config, --replication-factor or --keep-expired=false to change what is restored, or --topic with --as for another name"
                     .to_owned(),
             );
             return Err(CommandError::rejected(&rejections));

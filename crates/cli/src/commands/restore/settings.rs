@@ -3,10 +3,11 @@
 //! While its records are written, a topic has configs under which none is rejected, changed or deleted. Afterwards it
 //! has its own configs, with two additions. A default of the old cluster that determines which records are kept is set
 //! on the topic if the new cluster's default differs. A limit that would delete restored records at once is turned
-//! off if the user asks for that, or if the backup does not show that the topic had this limit.
+//! off, unless the user declines that and the backup shows that the topic had this limit.
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting, is_true};
+use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::records::restored::RESTORING;
 
 use super::contents::TopicContents;
@@ -167,13 +168,14 @@ impl SettingRules {
         overrides
     }
 
-    /// A value that is unknown counts as one that deletes records.
+    /// A value that is unknown counts as one that deletes records. A waiting topic deletes only what it has delivered.
     fn exceeded(&self, configs: &ConfigValues, contents: &TopicContents) -> ConfigValues {
         let policy = self.effective(configs, POLICY);
         let mut names = Vec::new();
         if !self.is_known(configs, POLICY) && policy.is_none_or(|it| it.contains("compact")) {
             names.push(POLICY);
-        } else if policy.is_none_or(|it| it.contains("delete")) {
+        } else if policy.is_none_or(|it| it.contains("delete")) && !configs.contains_key(FORWARD_TO)
+        {
             let age_ms = contents
                 .oldest_ms
                 .map_or(0, |it| self.now_ms.saturating_sub(it));

@@ -27,7 +27,8 @@ const STALL_MAX: Duration = Duration::from_secs(15);
 /// Create a topic from the segments of a tiered topic in the object store, or from a topic's backup there
 ///
 /// The topic may still exist, for example with a partition whose only disk was lost. It may also have been deleted,
-/// until ottla.remote.delete.delay.ms has passed. The new topic has the same offsets and configs. It lacks the records
+/// until ottla.remote.delete.delay.ms has passed. The new topic has the same offsets and configs, except that
+/// retention.ms is turned off if it would delete restored records at once. It lacks the records
 /// that were never copied to the store. The segments of a tiered topic are shared, whereas a backup is downloaded, and
 /// each partition serves clients only when it is complete.
 #[derive(Args, Debug)]
@@ -162,14 +163,16 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
     if plan.source_state == SourceState::Existing {
         lines.push(format!("Topic {topic} itself is not changed."));
     }
-    let has = |wanted: &str| configs.iter().any(|config| config == wanted);
     if plan.configs.iter().any(|(key, _)| key == FORWARD_TO) {
         lines.push("The job of the new topic will be paused. When you resume it with `ottla job resume`, it delivers all \
          records of the topic, including those that were delivered before.".to_owned());
-    } else if !has("retention.ms=-1") && !has("cleanup.policy=compact") {
-        lines.push("The topic's retention applies to the restored records, so old ones can expire at once. To prevent that, \
-         add `-c retention.ms=-1`.".to_owned());
     }
+    lines.extend(plan.disabled_retention_ms.map(|ms| {
+        format!(
+            "retention.ms={ms} would delete restored records at once, so it is turned off. Set the limit that you need \
+             with `ottla config alter topic`."
+        )
+    }));
     lines
 }
 
