@@ -20,6 +20,14 @@ pub(crate) fn add(suite: &mut Suite) {
         "function_with_a_bad_definition_is_rejected",
         bad_definitions,
     );
+    suite.standalone(
+        "function_gives_a_tombstone_the_key_of_its_results",
+        tombstones,
+    );
+    suite.standalone(
+        "function_fails_a_tombstone_whose_key_is_unknown",
+        unknown_key,
+    );
     suite.standalone("function_waits_at_a_failed_record", waiting);
     suite.standalone("function_stops_making_dead_letters_after_a_hundred", streak);
     suite.standalone(
@@ -128,6 +136,123 @@ fn routing() {
         .stdin(records[2].to_string())
         .succeed();
     broker.expect_values("out", &[spaced, "null", "\"gone\""]);
+}
+
+fn tombstones() {
+    let broker = JobBroker::with_settings(&[]);
+    let tombstone = json!({"key": "Ann", "value": null, "headers": {"id": "7"}});
+    // Each result is shown as its topic, its key and the number of its headers.
+    for (program, expected) in [
+        (
+            "select(.value.n > 1) | del(.value.items[].card)",
+            "out Ann 1",
+        ),
+        (".value.n += 1 | .value.from = .source.topic", "out Ann 1"),
+        (
+            "def big: .value.n > 1; select(big and any(.value.a[]; . > 1))",
+            "out Ann 1",
+        ),
+        (
+            ".value as {$n} | select($n > 1) | .timestamp = $n",
+            "out Ann 1",
+        ),
+        (
+            "try select(.value.a | tonumber > 1) catch empty",
+            "out Ann 1",
+        ),
+        (
+            "if .value.a then error elif .value.b then empty end",
+            "out Ann 1",
+        ),
+        (
+            r#".topic = "to." + .value.region"#,
+            "out Ann 1, other Ann 1",
+        ),
+        (
+            r#"if .value.a then .topic = "other" end"#,
+            "other Ann 1, out Ann 1",
+        ),
+        (
+            r#"if .key == "Ann" then .topic = "other" end"#,
+            "other Ann 1",
+        ),
+        (r#"select(.key == "Bob")"#, ""),
+        (r#"select(.value.n > 1 and .key == "Bob")"#, ""),
+        (
+            "select(.value != null) | del(.headers.id, .value.a)",
+            "out Ann 0",
+        ),
+        (".headers.id = .value.id", "out Ann 0"),
+        ("{key, value: {n: (.value.n | floor)}}", "out Ann 0"),
+        (
+            "select(.value.n > 1) | (.key, .headers.id) |= ascii_downcase | .value.a |= ascii_downcase",
+            "out ann 1",
+        ),
+        ("def hide: .key |= @base64; hide", "out QW5u 1"),
+        ("select(.value != null) | .key = .value.id", ""),
+        (
+            "if .value == null then .key = .headers.id else .key = .value.id end",
+            "out 7 1",
+        ),
+        (".key = (.value.id | tostring)", "unknown"),
+        (".key = .headers.missing", "unknown"),
+        ("{key: .value.id, value}", "unknown"),
+        (".value.id as $id | def id: $id; .key = (1 | id)", "unknown"),
+        (
+            ".headers.id = .value.id | .key = (.headers.id | tostring)",
+            "unknown",
+        ),
+        ("if .value.private then .key |= @base64 end", "unknown"),
+        ("(.key = .value.id)?", "unknown"),
+    ] {
+        let trial = broker.function("test --to out,other", program);
+        let output = trial.stdin(tombstone.to_string()).run();
+        if expected == "unknown" {
+            assert!(
+                output.stderr.contains("which key this tombstone deletes"),
+                "{program}: {}",
+                output.stdout
+            );
+            continue;
+        }
+        assert_eq!(output.code, Some(0), "{program}: {}", output.stderr);
+        let results = output.lines().into_iter().map(|line| {
+            let result: serde_json::Value = serde_json::from_str(line).unwrap();
+            assert!(result["value"].is_null(), "{program}: {result}");
+            let [topic, key] = ["topic", "key"].map(|it| result[it].as_str().unwrap());
+            format!(
+                "{topic} {key} {}",
+                result["headers"].as_object().unwrap().len()
+            )
+        });
+        assert_eq!(Vec::from_iter(results).join(", "), expected, "{program}");
+    }
+}
+
+fn unknown_key() {
+    let broker = JobBroker::with_settings(&[]);
+    broker
+        .function(CREATE, ".key = .value.id | del(.value.email)")
+        .succeed();
+    let records = json!([
+        {"key": "ann@example.com", "value": r#"{"id": "7", "email": "ann@example.com"}"#},
+        {"key": "ann@example.com", "value": null, "headers": {"id": "7"}},
+    ]);
+    broker
+        .tool("produce in --input records")
+        .stdin(records.to_string())
+        .succeed();
+    let keys = || Vec::from_iter(broker.records("out").iter().map(|it| it["key"].clone()));
+    until("the tombstone is dealt with", SETTLED_WITHIN, || {
+        (keys().len() == 2 || broker.job("f")["state"] == "waiting").then_some(())
+    });
+    assert_eq!(keys(), ["7"]);
+    broker.expect_job("f", "which key this tombstone deletes");
+    broker
+        .function("update f", ".key = .headers.id | del(.value.email)")
+        .succeed();
+    broker.expect_values("out", &[r#"{"id":"7"}"#, "null"]);
+    assert_eq!(keys(), ["7", "7"]);
 }
 
 fn bad_definitions() {

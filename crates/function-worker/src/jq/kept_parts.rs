@@ -11,7 +11,6 @@ use jaq_core::ops::Math;
 use jaq_core::path::Part;
 use ottla_job_rules::function::frames::{FunctionResult, ResultPart, WorkerStart};
 use ottla_protocol::extensions::job_definition::PartFormat;
-use ottla_protocol::records::Record;
 
 /// These functions return their input or nothing.
 const PASSING: [&str; 6] = ["select", "empty", "error", "debug", "stderr", "values"];
@@ -19,7 +18,6 @@ const PASSING: [&str; 6] = ["select", "empty", "error", "debug", "stderr", "valu
 pub(super) struct KeptParts {
     /// Whether the key and the value have a schema, and the program may change them.
     may_change: [bool; 2],
-    runs_on_tombstones: bool,
 }
 
 impl KeptParts {
@@ -30,14 +28,7 @@ impl KeptParts {
             may_change: parts.map(|(member, format)| {
                 format == PartFormat::Schema && !keeps_member(&code, member)
             }),
-            runs_on_tombstones: start.runs_on_tombstones,
         }
-    }
-
-    /// The result of a tombstone that the program must not receive.
-    pub(super) fn forwarded(&self, record: &Record) -> Option<FunctionResult> {
-        (record.value.is_none() && !self.runs_on_tombstones)
-            .then(|| self.marked(FunctionResult::unchanged(record)))
     }
 
     pub(super) fn marked(&self, mut result: FunctionResult) -> FunctionResult {
@@ -158,7 +149,7 @@ impl<'a> Analysis<'a> {
 }
 
 /// The first name and the length of a path such as `.headers.a`.
-fn first_name<'a>(term: &Term<&'a str>) -> Option<(&'a str, usize)> {
+pub(super) fn first_name<'a>(term: &Term<&'a str>) -> Option<(&'a str, usize)> {
     match term {
         Term::Path(start, path) if matches!(**start, Term::Id) => match &path.0.first()?.0 {
             Part::Index(name) => Some((literal(name)?, path.0.len())),
@@ -168,7 +159,7 @@ fn first_name<'a>(term: &Term<&'a str>) -> Option<(&'a str, usize)> {
     }
 }
 
-fn literal<'a>(term: &Term<&'a str>) -> Option<&'a str> {
+pub(super) fn literal<'a>(term: &Term<&'a str>) -> Option<&'a str> {
     match term {
         Term::Str(None, parts) => match parts[..] {
             [StrPart::Str(name)] => Some(name),

@@ -11,6 +11,7 @@
 //! - [`record`] converts a record to the program's input, and its outputs to results.
 //! - [`selection`] finds the members of the value that a filtering program needs.
 //! - [`kept_parts`] finds out whether a program can change the key or the value.
+//! - [`tombstones`] derives the program that a tombstone passes through.
 //! - [`reader`] reads JSON, and [`json`] writes it.
 
 mod builtins;
@@ -28,6 +29,7 @@ mod syntax;
 mod terms;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 mod unions;
 mod value;
 

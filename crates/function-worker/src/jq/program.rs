@@ -1,5 +1,6 @@
 //! Compiles a program and runs it on each record.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -8,12 +9,14 @@ use jaq_core::data::JustLut;
 use jaq_core::load::parse::Def;
 use jaq_core::load::{Arena, File, Loader};
 use jaq_core::{Compiler, Ctx, Exn, Filter, Vars};
-use ottla_job_rules::function::frames::{RESULTS_BYTES_MAX, WorkerStart};
+use ottla_job_rules::function::codec::UNKNOWN_KEY;
+use ottla_job_rules::function::frames::{RESULTS_BYTES_MAX, ResultPart, WorkerStart};
 
 use super::error::take_unsupported;
 use super::record::{RecordShape, result_of};
 use super::selection::selecting_members;
 use super::terms::{Numerals, Term};
+use super::tombstones::for_tombstones;
 use super::value::{Members, Value};
 use super::{builtins, json, syntax};
 use crate::channel::Channel;
@@ -37,22 +40,38 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
         Err(reason) => return channel.reject_program(&reason),
     };
     let mut shape = RecordShape::new(start, program.value_members.take());
+    let of_tombstones =
+        LazyCell::new(|| Program::derive(&code, &start.env, start.is_stored, for_tombstones));
     while channel.advance()? {
-        if let Err(reason) = apply(&program, &mut shape, &mut channel) {
+        let has_value = channel.record().is_some_and(|it| it.value.is_some());
+        let applied = if has_value || start.runs_on_tombstones {
+            apply(&program, &mut shape, &mut channel, false)
+        } else if let Ok(program) = &*of_tombstones {
+            apply(program, &mut shape, &mut channel, true)
+        } else {
+            Err(UNKNOWN_KEY.to_owned())
+        };
+        if let Err(reason) = applied {
             channel.fail(&reason);
         }
     }
     Ok(())
 }
 
-fn apply(program: &Program, shape: &mut RecordShape, channel: &mut Channel) -> Result<(), String> {
+fn apply(
+    program: &Program,
+    shape: &mut RecordShape,
+    channel: &mut Channel,
+    gives_tombstones: bool,
+) -> Result<(), String> {
     let record = channel.record().expect("the channel has advanced").clone();
-    if let Some(tombstone) = shape.kept.forwarded(&record) {
-        return channel.emit(tombstone);
-    }
     let input = shape.input((&channel.batch.topic, channel.batch.partition), &record)?;
     program.run(input.clone(), |output| {
-        channel.emit(shape.kept.marked(result_of((&record, &input), &output)?))
+        let mut result = shape.kept.marked(result_of((&record, &input), &output)?);
+        if gives_tombstones {
+            result.value = ResultPart::Null;
+        }
+        channel.emit(result)
     })
 }
 
@@ -62,6 +81,16 @@ impl Program {
         code: &str,
         env: &BTreeMap<String, String>,
         is_stored: bool,
+    ) -> Result<Program, String> {
+        Program::derive(code, env, is_stored, |it| it)
+    }
+
+    /// Compiles what `change` makes of the program.
+    fn derive(
+        code: &str,
+        env: &BTreeMap<String, String>,
+        is_stored: bool,
+        change: fn(Term<'_>) -> Term<'_>,
     ) -> Result<Program, String> {
         let located = |part: &str, message: &str| {
             let (line, column) = syntax::line_and_column(code, part);
@@ -79,7 +108,7 @@ impl Program {
         definitions.push(Def {
             name: PROGRAM_NAME,
             args: Vec::new(),
-            body,
+            body: change(body),
         });
         let call = File {
             code: PROGRAM_NAME,

@@ -217,6 +217,11 @@ pub(super) fn text(text: &str) -> Term<'_> {
     Term::Str(None, vec![StrPart::Str(text)])
 }
 
+/// The path `.name`.
+pub(super) fn member_path(name: &str) -> Term<'_> {
+    step(Term::Id, Part::Index(text(name)), Opt::Essential)
+}
+
 fn step<'s>(target: Term<'s>, part: Part<Term<'s>>, opt: Opt) -> Term<'s> {
     let (start, mut parts) = match target {
         Term::Path(start, Path(parts)) => (start, parts),

@@ -11,6 +11,7 @@
 //! Avro type than the source has, and the subject has the source's too, the result keeps the version of the source.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use base64::Engine as _;
@@ -30,6 +31,12 @@ use super::frames::{
 
 /// Whether the schema that has this name in the source is a version of the subject for a part of this target.
 pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
+
+/// The topic of a tombstone that has to reach every target, because the program routes records by their values.
+pub const ALL_TARGETS: &str = "*";
+/// Why a tombstone fails.
+pub const UNKNOWN_KEY: &str = "cannot tell which key this tombstone deletes in the target, because it has no value: have the \
+    program take the key from the record's key, or test for `.value == null` first";
 
 /// The schema of a part that has the format `text`.
 static TEXT: LazyLock<Schema> = LazyLock::new(|| {
@@ -63,15 +70,9 @@ enum Written {
 }
 
 impl FunctionCodec<'_> {
-    /// Whether the record goes to all targets without the program. A filter on the value would otherwise drop deletions.
+    /// Whether the record is a tombstone whose results must delete what earlier records with its key have left in the targets.
     pub fn is_forwarded(&self, record: &Record) -> bool {
         record.value.is_none() && !self.function.runs_on_tombstones
-    }
-
-    /// Whether the worker does not receive the record. It does receive a forwarded tombstone whose key has a schema,
-    /// because that key must get the same format as the others, and only the worker knows if the program changes keys.
-    pub fn bypasses_worker(&self, record: &Record) -> bool {
-        self.is_forwarded(record) && !(record.key.is_some() && self.decodes(RecordPart::Key))
     }
 
     /// Returns the record as the worker receives it.
@@ -94,8 +95,7 @@ impl FunctionCodec<'_> {
         })
     }
 
-    /// Adds the records to write to `records`, each with the index of its target. `results` is empty for a record that
-    /// has bypassed the worker.
+    /// Adds the records to write to `records`, each with the index of its target.
     ///
     /// # Errors
     /// A topic is not a target, or a result cannot be encoded. The results before that one have been added.
@@ -112,14 +112,7 @@ impl FunctionCodec<'_> {
             texts: OnceCell::new(),
         });
         if self.is_forwarded(original) {
-            let tombstone = FunctionResult::unchanged(original);
-            for index in 0..self.function.targets.len() {
-                records.push((
-                    index,
-                    self.output(&parts, index, results.first().unwrap_or(&tombstone))?,
-                ));
-            }
-            return Ok(());
+            return self.tombstones(&parts, results, records);
         }
         let mut bytes = 0;
         for (count, result) in (1..).zip(results) {
@@ -128,6 +121,35 @@ impl FunctionCodec<'_> {
             bytes += record_bytes(&record);
             check_results(count, bytes).map_err(CodecError::Invalid)?;
             records.push((index, record));
+        }
+        Ok(())
+    }
+
+    /// Several branches of a program can lead to the same key in a target, which is deleted only once.
+    fn tombstones(
+        &self,
+        parts: &[SourcePart<'_>; 2],
+        results: &[FunctionResult],
+        records: &mut Vec<(usize, Record)>,
+    ) -> Result<(), CodecError> {
+        let (mut deleted, mut bytes) = (BTreeSet::new(), 0);
+        for result in results {
+            let targets = if result.topic.as_deref() == Some(ALL_TARGETS) {
+                0..self.function.targets.len()
+            } else {
+                self.target_of(result).map(|it| it..it + 1)?
+            };
+            for index in targets {
+                let record = self.output(parts, index, result)?;
+                if record.key.is_none() && parts[0].record.key.is_some() {
+                    return Err(CodecError::Invalid(UNKNOWN_KEY.to_owned()));
+                }
+                if record.value.is_some() || deleted.insert((index, record.key.clone())) {
+                    bytes += record_bytes(&record);
+                    check_results(deleted.len(), bytes).map_err(CodecError::Invalid)?;
+                    records.push((index, record));
+                }
+            }
         }
         Ok(())
     }

@@ -229,13 +229,13 @@ fn a_tombstone_gets_the_same_key_as_the_records_that_it_deletes() {
     };
     let (text, typed) = (Bytes::from("k"), encoded(0, None, r#""k""#));
     let mut setup = Setup::new(PartFormat::Json, &[0]);
-    assert_eq!(key_of(&setup, &text, &[]), typed);
-    assert_eq!(key_of(&setup, &typed, &[]), typed);
+    let unchanged = [FunctionResult::unchanged(&record(None, None))];
+    assert_eq!(key_of(&setup, &text, &unchanged), typed);
+    assert_eq!(key_of(&setup, &typed, &unchanged), typed);
 
     setup.function.target_schemas.clear();
     setup.function.key_format = PartFormat::Schema;
     let tombstone = record(Some(typed.clone()), None);
-    assert!(!setup.with_codec(|it| it.bypasses_worker(&tombstone)));
     let result = FunctionResult {
         key: ResultPart::Equal,
         ..FunctionResult::unchanged(&tombstone)
@@ -244,7 +244,7 @@ fn a_tombstone_gets_the_same_key_as_the_records_that_it_deletes() {
 
     let mut module = Setup::new(PartFormat::Json, &[0]);
     module.function.program = FunctionProgram::Wasm(String::new());
-    assert_eq!(key_of(&module, &text, &[]), text);
+    assert_eq!(key_of(&module, &text, &unchanged), text);
 }
 
 #[test]

@@ -40,7 +40,7 @@ pub struct WorkerStart {
     /// The broker has already converted data with a schema to JSON.
     pub key_format: PartFormat,
     pub value_format: PartFormat,
-    /// Otherwise the result of a tombstone is the tombstone itself.
+    /// Otherwise a tombstone passes only through the steps of a jq program that do not use the value.
     pub runs_on_tombstones: bool,
     /// The program belongs to an existing job, so it may have a form that is rejected in a new program.
     pub is_stored: bool,
@@ -207,6 +207,7 @@ pub fn put_payload(to: &mut Vec<u8>, record: &Record) {
 
 impl FunctionResult {
     /// The record itself, for the first target.
+    #[cfg(test)]
     pub fn unchanged(record: &Record) -> FunctionResult {
         FunctionResult {
             topic: None,

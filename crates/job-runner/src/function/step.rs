@@ -60,7 +60,6 @@ pub(super) struct StepInput {
 
 enum Treatment {
     Run,
-    Bypass,
     Fail(RecordFailure),
 }
 
@@ -171,7 +170,6 @@ impl StepPlan {
                 Some(rejection) => {
                     Treatment::Fail(RecordFailure::Rejected(rejection.reason.clone()))
                 }
-                None if codec.bypasses_worker(&record) => Treatment::Bypass,
                 None => codec
                     .input(&self.as_in_source(&record))
                     .map_err(RecordFailure::Codec)
@@ -228,7 +226,6 @@ impl StepPlan {
                     Err(reason) => Some(RecordFailure::Program(reason.clone())),
                 }),
                 Treatment::Fail(failure) => Some(Some(failure.clone())),
-                Treatment::Bypass => Some(convert(&[])),
             };
             let Some(failure) = failure else {
                 step.next = original.offset;

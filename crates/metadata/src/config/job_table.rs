@@ -66,7 +66,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     key((FUNCTION_TO, ConfigType::List, "", GroupValueRule::ByType), "The topics that the function can write to. A result \
         that names no topic goes to the first one."),
     key((FUNCTION_TOMBSTONES, ConfigType::String, "forward", GroupValueRule::OneOf(&["forward", "run"])), "What happens to \
-        a record with a null value. With forward, it goes to all targets unchanged. With run, the program receives it."),
+        a record with a null value. With forward, it passes through the steps of a jq program that do not use the value, and \
+        deletes the resulting key in the targets. With run, the whole program receives it like any other record."),
     text(FUNCTION_TOPIC, "The topic that the function reads. It cannot be changed."),
     key((FUNCTION_VALUE_FORMAT, ConfigType::String, "", FORMAT), "How a jq program sees values: json, text, bytes (in \
         base64) or schema. The default is schema if the topic had a subject when the job was created, and otherwise json."),

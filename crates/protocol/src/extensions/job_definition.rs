@@ -105,7 +105,7 @@ pub struct FunctionDefinition {
     /// The Protobuf message types of the results, if the user has named them.
     pub key_message: Option<String>,
     pub value_message: Option<String>,
-    /// Otherwise, tombstones go to all targets unchanged.
+    /// Otherwise, a tombstone deletes the results of its key in the targets.
     pub runs_on_tombstones: bool,
     /// The IDs by `TOPIC-key` and `TOPIC-value`.
     pub target_schemas: BTreeMap<String, i32>,

@@ -55,7 +55,7 @@ pub(super) struct ProgramArgs {
     #[arg(long, value_name = "NAME")]
     value_message: Option<String>,
 
-    /// Whether a record with a null value goes to all targets unchanged, or to the program [default: forward]
+    /// Whether a record with a null value deletes the results of its key in the targets, or is run like any other record [default: forward]
     #[arg(long, value_name = "ACTION", value_parser = ["forward", "run"])]
     tombstones: Option<String>,
 }

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use ottla_client::Client;
-use ottla_job_rules::function::codec::{FunctionCodec, SchemaLookup, as_json};
+use ottla_job_rules::function::codec::{ALL_TARGETS, FunctionCodec, SchemaLookup, as_json};
 use ottla_job_runner::SystemHost;
 use ottla_job_runner::function::modules::read_module;
 use ottla_job_runner::function::{FunctionWorker, WorkerError, WorkerEvents, worker_start};
@@ -295,16 +295,14 @@ impl FunctionTrial {
             schemas: &schemas,
             is_in_subject: &|topic, part, name| targets.is_in_subject(topic, part, name),
         };
-        let mut results = Vec::new();
-        if !codec.bypasses_worker(&record) {
-            let input = [codec.input(&record).map_err(|it| it.to_string())?];
-            let outcomes = self.worker.run((source, partition), &input).await;
-            results = outcomes.map_err(|it| it.to_string())?.swap_remove(0)?;
-        }
+        let input = [codec.input(&record).map_err(|it| it.to_string())?];
+        let outcomes = self.worker.run((source, partition), &input).await;
+        let results = outcomes.map_err(|it| it.to_string())?.swap_remove(0)?;
         if !self.has_targets {
+            let named = results.iter().filter_map(|it| it.topic.clone());
             function
                 .targets
-                .extend(results.iter().filter_map(|it| it.topic.clone()));
+                .extend(named.filter(|it| it != ALL_TARGETS));
         }
         let (codec, mut records) = (
             FunctionCodec {
