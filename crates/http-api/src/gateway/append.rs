@@ -1,16 +1,17 @@
 //! Writes the records of one request, with `acks=all` and in their order within each partition.
 //!
-//! There is no producer id: one for each request would fill the brokers' memory. So a batch that is sent again, because its
-//! leader has failed before answering, may be in the log twice.
+//! Each batch has an idempotent producer. If it is sent again, because its leader has failed before responding, it is still in
+//! the log only once.
 
 use std::collections::BTreeMap;
 
 use futures::StreamExt;
+use ottla_client::TopicPartition;
 use ottla_client::admin::AppendFailure;
-use ottla_client::{Client, TopicPartition};
-use ottla_protocol::Offset;
 use ottla_protocol::records::{BatchBuilder, Compression};
+use ottla_protocol::{ErrorCode, Offset};
 
+use super::call::GatewayCall;
 use super::error::{GatewayError, GatewayErrorCode};
 use super::limits::{APPENDS_AT_ONCE_MAX, BATCH_BYTES_MAX};
 
@@ -41,7 +42,7 @@ impl NewRecord {
 
 /// `partitions` has the partition of each record. The outcomes are in the order of the records.
 pub(super) async fn append(
-    client: &Client,
+    call: &GatewayCall,
     records: &[NewRecord],
     partitions: Vec<TopicPartition>,
     timestamp: i64,
@@ -54,7 +55,7 @@ pub(super) async fn append(
     for (partition, indexes) in indexes {
         appending.push(async move {
             let own: Vec<&NewRecord> = indexes.iter().map(|&it| &records[it]).collect();
-            let outcomes = append_to(client, &partition, &own, timestamp).await;
+            let outcomes = append_to(call, &partition, &own, timestamp).await;
             indexes.into_iter().zip(outcomes).collect::<Vec<_>>()
         });
     }
@@ -65,7 +66,7 @@ pub(super) async fn append(
 }
 
 async fn append_to(
-    client: &Client,
+    call: &GatewayCall,
     partition: &TopicPartition,
     records: &[&NewRecord],
     timestamp: i64,
@@ -76,7 +77,7 @@ async fn append_to(
         let rest = &records[outcomes.len()..];
         let (builder, size_bytes) = first_batch(rest, bytes_max, timestamp);
         let count = builder.record_count() as usize;
-        match append_batch(client, partition, builder).await {
+        match append_batch(call, partition, builder).await {
             Ok(first) => {
                 let offsets = (0..count as i64).map(|it| first.saturating_add(it));
                 outcomes.extend(offsets.map(|it| Ok((partition.partition, it))));
@@ -109,13 +110,28 @@ fn first_batch(records: &[&NewRecord], bytes_max: usize, timestamp: i64) -> (Bat
 }
 
 async fn append_batch(
-    client: &Client,
+    call: &GatewayCall,
     partition: &TopicPartition,
     builder: BatchBuilder,
 ) -> Result<Offset, GatewayError> {
+    let (producers, count) = (&call.service().producers, builder.record_count() as i32);
     let batch = builder.build();
-    let batch = batch.map_err(|why| GatewayErrorCode::Kafka.because(why.to_string()))?;
-    let appended = client.admin().append_batch(partition, &batch).await;
+    let mut batch = batch.map_err(|why| GatewayErrorCode::Kafka.because(why.to_string()))?;
+    let appended = loop {
+        let producer = producers.take(call.broker(), partition).await?;
+        batch.header.producer_id = producer.producer_id;
+        batch.header.producer_epoch = producer.producer_epoch;
+        batch.header.base_sequence = producer.base_sequence;
+        batch = batch.with_length_and_crc();
+        let appended = call.client.admin().append_batch(partition, &batch).await;
+        producers.give_back(partition, producer, appended.is_ok().then_some(count));
+        // The partition has lost earlier batches of the producer, as in a recovery, and so does not have this one either.
+        let is_gap =
+            |it: &AppendFailure| it.error.code() == Some(ErrorCode::OutOfOrderSequenceNumber);
+        if producer.base_sequence == 0 || !appended.as_ref().is_err_and(is_gap) {
+            break appended;
+        }
+    };
     appended.map_err(|failure| {
         let AppendFailure {
             error,

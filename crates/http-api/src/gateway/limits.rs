@@ -20,6 +20,9 @@ pub(super) const PRODUCED_BYTES_MAX: usize = 16 << 20;
 pub(super) const BATCH_BYTES_MAX: usize = 512 << 10;
 /// Partitions that one request writes to at a time.
 pub(super) const APPENDS_AT_ONCE_MAX: usize = 32;
+/// Idempotent producers that are kept for later requests.
+pub(super) const IDLE_PRODUCERS_MAX: usize = 100_000;
+pub(super) const PRODUCER_ID_WAIT_MAX: Duration = Duration::from_secs(15);
 /// Of an object that is not a key or a value, such as the attributes of an event.
 pub(super) const MEMBERS_MAX: usize = 256;
 

@@ -4,7 +4,7 @@
 //! - [`table`]: the paths; [`call`]: what their functions get; [`error`]: how they reject;
 //! - [`service`], [`limits`]: what all requests share;
 //! - [`topics`]: topics, partitions and brokers;
-//! - [`produce`], with [`envelope`], [`encoder`] and [`append`]: writing records;
+//! - [`produce`], with [`envelope`], [`encoder`], [`append`] and [`producers`]: writing records;
 //! - [`records`], with [`page`]: reading a partition; [`consumers`]: reading as a member of a group;
 //! - [`lookup`]: finding the records of a key;
 //! - [`format`](mod@format), [`cloud_events`], [`json_slices`]: the forms of records in HTTP;
@@ -23,6 +23,7 @@ mod limits;
 mod lookup;
 mod page;
 mod produce;
+mod producers;
 mod records;
 mod service;
 mod table;

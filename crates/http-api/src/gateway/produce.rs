@@ -67,7 +67,7 @@ pub(super) async fn produce(call: Arc<GatewayCall>) -> GatewayResult {
     let size_bytes: usize = records.iter().map(NewRecord::size_bytes).sum();
     let _memory = call.service().buffer.take(2 * size_bytes)?;
     let timestamp = call.broker().clock.now_ms();
-    let outcomes = append(&call.client, records, partitions, timestamp).await;
+    let outcomes = append(&call, records, partitions, timestamp).await;
 
     let written = outcomes.iter().flatten().count();
     call.service().produced_records.add(written as u64);

@@ -10,9 +10,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use super::consumers::ConsumerTable;
 use super::error::{GatewayError, GatewayErrorCode};
 use super::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN, CONVERSIONS_MAX, READS_MAX};
+use super::producers::IdleProducers;
 
 pub(crate) struct GatewayService {
     pub(super) consumers: ConsumerTable,
+    pub(super) producers: IdleProducers,
     pub(super) buffer: GatewayBuffer,
     reads: Semaphore,
     conversions: Arc<Semaphore>,
@@ -30,6 +32,7 @@ impl GatewayService {
         let buffer_bytes_max = fitted.max(BUFFER_BYTES_MIN);
         let service = Arc::new(GatewayService {
             consumers: ConsumerTable::new(&broker.config),
+            producers: IdleProducers::default(),
             buffer: GatewayBuffer(Arc::new(Semaphore::new(buffer_bytes_max))),
             buffer_bytes_max,
             reads: Semaphore::new(READS_MAX),
@@ -81,6 +84,7 @@ impl GatewayService {
         self.consumers.write_metrics(page);
         let reads = READS_MAX - self.reads.available_permits();
         page.sample("ottla_gateway_reads", reads);
+        page.sample("ottla_gateway_idle_producers", self.producers.count());
         let used_bytes = self.buffer_bytes_max - self.buffer.0.available_permits();
         page.sample("ottla_gateway_buffer_bytes", used_bytes);
         let (produced, consumed) = (self.produced_records.get(), self.consumed_records.get());

@@ -452,6 +452,10 @@ const HTTP: &[MetricDefinition] = &[
         "Gateway consumers deleted because they were idle.",
     ),
     gauge(
+        "ottla_gateway_idle_producers",
+        "Idempotent producers that the gateway keeps for later requests (limit 100,000).",
+    ),
+    gauge(
         "ottla_gateway_reads",
         "Gateway requests that are reading or waiting for records (limit 256).",
     ),

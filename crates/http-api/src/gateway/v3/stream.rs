@@ -173,7 +173,7 @@ async fn write(
             Ok(result)
         }));
     }
-    let outcomes = append(&call.client, &records, partitions, now_ms).await;
+    let outcomes = append(call, &records, partitions, now_ms).await;
     call.service()
         .produced_records
         .add(outcomes.iter().flatten().count() as u64);
