@@ -3,7 +3,6 @@
 use ottla_client::admin::{ConfigResource, Job};
 use ottla_job_rules::redriven::reached_topics;
 
-use crate::error::LetterNotice;
 use crate::queue::DeadLetterQueue;
 use crate::reader::if_exists;
 
@@ -37,18 +36,15 @@ async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
     if !matches!(if_exists(admin.describe_topic(topic).await), Ok(Some(_))) {
         return false;
     }
-    match admin.describe_configs(&resource, false).await {
-        Ok(configs) => {
+    // A topic whose configs cannot be read may be compacted.
+    admin
+        .describe_configs(&resource, false)
+        .await
+        .ok()
+        .is_none_or(|configs| {
             let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
             policy
                 .and_then(|it| it.value)
                 .is_some_and(|it| it.contains("compact"))
-        }
-        Err(error) => {
-            queue.notify(LetterNotice::Warning(format!(
-                "cannot check whether topic {topic} is compacted, in which case a redrive can bring old values back: {error}"
-            )));
-            false
-        }
-    }
+        })
 }

@@ -12,6 +12,7 @@
 //! - [`redrive`] and [`discard`] implement the two ways to handle a dead letter.
 //! - [`job_input`] is the way back into a single job, and [`compacted`] and [`newer`] find the records that would bring
 //!   old values back.
+//! - [`other_readers`] keeps a record from returning to a topic in which others have processed it.
 //! - [`error`] defines the errors.
 
 mod account;
@@ -23,6 +24,7 @@ mod job_input;
 mod ledger;
 mod letter;
 mod newer;
+mod other_readers;
 mod queue;
 mod reader;
 mod redrive;

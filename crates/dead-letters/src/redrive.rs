@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use futures::StreamExt;
 use futures::future::join_all;
 use ottla_client::admin::ConfigResource;
-use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
@@ -21,6 +19,7 @@ use crate::error::{LetterError, LetterNotice};
 use crate::job_input::JobInput;
 use crate::letter::Letter;
 use crate::newer::WatchedKeys;
+use crate::other_readers::OtherReaders;
 use crate::queue::{DeadLetterQueue, LetterSelection};
 use crate::reader::offset_of;
 
@@ -67,6 +66,7 @@ pub struct Redrive<'a> {
     /// By target, whether its records reach a compacted topic.
     compacted: BTreeMap<String, bool>,
     newer: WatchedKeys,
+    other_readers: OtherReaders,
     /// As planned: the number of letters by the topic that their records come from.
     pub sources: BTreeMap<String, usize>,
     producer: Option<ProducerStamp>,
@@ -88,6 +88,7 @@ impl<'a> Redrive<'a> {
             job_input: None,
             compacted: BTreeMap::new(),
             newer: WatchedKeys::default(),
+            other_readers: OtherReaders::default(),
             sources: BTreeMap::new(),
             producer: None,
             sequences: BTreeMap::new(),
@@ -136,7 +137,7 @@ impl<'a> Redrive<'a> {
             .queue
             .scan(&self.options.selection, &[LetterState::Open]);
         while let Some((letter, _)) = scan.next(&mut self.queue).await? {
-            match self.route_unless_replaced(&letter).await? {
+            match self.route_if_harmless(&letter).await? {
                 Ok((partition, _)) => {
                     *counts.entry(partition.topic.to_string()).or_default() += 1;
                     *self
@@ -270,11 +271,21 @@ impl<'a> Redrive<'a> {
         ))
     }
 
-    async fn route_unless_replaced(
+    async fn route_if_harmless(
         &mut self,
         letter: &Letter,
     ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
         let route = self.route(letter).await?;
+        let returns =
+            self.options.to.is_none() && self.job_input.is_none() && letter.return_to.is_none();
+        if let Some((target, _)) = route.as_ref().ok().filter(|_| returns)
+            && let Some(objection) = self
+                .other_readers
+                .objection(&self.queue, &target.topic)
+                .await
+        {
+            return Ok(Err(objection));
+        }
         Ok(route.and_then(|it| self.replacement(letter, &it.1, &it.0).map_or(Ok(it), Err)))
     }
 
@@ -382,7 +393,7 @@ impl<'a> Redrive<'a> {
             .scan(&self.options.selection, &[LetterState::Open]);
         let (mut chunk, mut count, mut bytes, mut due) = (Chunk::new(), 0, 0, Instant::now());
         while let Some((letter, _)) = scan.next(&mut self.queue).await? {
-            let Ok((partition, record)) = self.route_unless_replaced(&letter).await? else {
+            let Ok((partition, record)) = self.route_if_harmless(&letter).await? else {
                 self.skipped += 1;
                 continue;
             };
@@ -504,44 +515,6 @@ impl<'a> Redrive<'a> {
             });
         }
         Ok(claims)
-    }
-
-    /// Names the other groups that read the topics of a plan, as far as this user may describe them.
-    pub async fn warn_of_other_readers(&self, targets: &BTreeMap<String, usize>) {
-        if targets.is_empty() || self.job_input.is_some() {
-            return;
-        }
-        let (queue, client) = (&self.queue, &self.queue.client);
-        let warn = |text| queue.notify(LetterNotice::Warning(text));
-        let mut groups = client
-            .admin()
-            .list_groups(&[])
-            .await
-            .unwrap_or_else(|error| {
-                warn(format!(
-                    "cannot check whether other groups will also receive the redriven \
-                     records: {error}"
-                ));
-                Vec::new()
-            });
-        groups.retain(|it| it.id != queue.group);
-        let others = futures::stream::iter(groups).map(|group| async move {
-            let topics = client.admin().topics_read_by(&group).await;
-            (group.id, topics)
-        });
-        let mut others = others.buffered(GROUPS_IN_FLIGHT_MAX);
-        while let Some((group, topics)) = others.next().await {
-            for topic in topics
-                .iter()
-                .flatten()
-                .filter(|it| targets.contains_key(*it))
-            {
-                warn(format!(
-                    "group {group} also reads {topic} and will receive the redriven records; to \
-                     avoid this, choose another topic with --to"
-                ));
-            }
-        }
     }
 }
 

@@ -21,6 +21,10 @@ pub(crate) fn add(suite: &mut Suite) {
             "a_redrive_skips_a_letter_about_a_topic_that_the_group_has_not_read",
             forged,
         )
+        .case(
+            "a_redrive_repeats_no_record_for_other_readers",
+            other_readers,
+        )
         .case("a_redrive_keeps_its_rate", at_a_rate)
         .case("a_repeated_dead_letter_is_redriven_once", repeated)
         .case("redrives_that_race_write_each_record_once", racing)
@@ -66,21 +70,45 @@ fn forged(broker: &BrokerProcess) {
     .expect_text("1 from forger-payroll");
 }
 
+fn other_readers(broker: &BrokerProcess) {
+    for (name, change, reason) in [
+        (
+            "charges",
+            "group reset-offsets bystander --topic charges --to latest --execute",
+            "group bystander also reads",
+        ),
+        (
+            "copied",
+            "function create copier --topic copied --to charges --jq empty",
+            "job copier also reads",
+        ),
+        (
+            "history",
+            "config alter topic history --set ottla.expected.offsets=true",
+            "has expected offsets",
+        ),
+    ] {
+        let queue = FailingQueue::rejected(broker, name, 1, 1);
+        ottla_line(broker, change).succeed();
+        letters(broker, &format!("redrive {name} --execute"))
+            .fail()
+            .expect_error_text(reason);
+        assert_eq!(queue.redriven_count(), 0);
+        letters(broker, &format!("redrive {name} --to {name} --execute")).succeed();
+        assert_eq!(queue.redriven_numbers(), [0]);
+    }
+    ottla_line(broker, "job delete copier --yes").succeed();
+}
+
 fn all(count: i32) -> Vec<i32> {
     (0..count).collect()
 }
 
 fn in_steps(broker: &BrokerProcess) {
     let queue = FailingQueue::rejected(broker, "stepped", 2, 20);
-    ottla_line(
-        broker,
-        "group reset-offsets bystander --topic stepped --to latest --execute",
-    )
-    .succeed();
-    let trial = letters(broker, "redrive stepped").succeed();
-    trial
-        .expect_text("20 to stepped")
-        .expect_error_text("group bystander also reads stepped");
+    letters(broker, "redrive stepped")
+        .succeed()
+        .expect_text("20 to stepped");
     assert_eq!(queue.redriven_count(), 0);
 
     letters(broker, "redrive stepped --limit 2 --execute")

@@ -220,7 +220,6 @@ impl LetterHandling {
         let mut redrive = Redrive::new(queue, &self.options);
         let counts = redrive.plan().await?;
         if !self.executes {
-            redrive.warn_of_other_readers(&counts).await;
             return Ok(html! {
                 p role="status" { (counted(redrive.total, "record")) " to redrive, " (number(redrive.skipped)) " to skip. Nothing has been changed yet." }
                 @if !counts.is_empty() { ul { @for (topic, count) in counts.iter().take(NOTICES_MAX) { li { (number(*count)) " to " (shown(topic)) } } } }

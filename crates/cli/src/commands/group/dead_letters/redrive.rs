@@ -18,12 +18,12 @@ use crate::quantities::counted;
 /// them
 ///
 /// The dead letters of a waiting topic or a retry topic go to its target instead. Those of a function or a push subscription
-/// go only to that job. A dead letter is skipped if it would replace a newer value in a compacted topic.
+/// go only to that job. A dead letter is skipped if it would replace a newer value in a compacted topic. It is also
+/// skipped if its original topic has other readers or expected offsets, unless --to names that topic.
 ///
 /// It is safe to interrupt the command, to run it again, and to run it twice at the same time. Each run first
 /// completes the dead letters that another run left pending, regardless of the filters. A record keeps its key,
-/// value, headers and partition, and gains the header ottla-redriven-from. Every group that reads the topic
-/// that it is written to receives the record.
+/// value, headers and partition, and gains the header ottla-redriven-from.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -39,7 +39,7 @@ pub(crate) struct RedriveArgs {
     #[command(flatten)]
     selection: SelectionArgs,
 
-    /// Write the records to this topic instead of the original one, partitioned by key
+    /// Write the records to this topic, where all its readers receive them; another than the original one is partitioned by key
     #[arg(long, value_name = "TOPIC")]
     to: Option<String>,
 
@@ -74,7 +74,6 @@ impl RedriveArgs {
         };
         let mut redrive = Redrive::new(open_queue(&self.connect, &self.group).await?, &options);
         let counts = redrive.plan().await?;
-        redrive.warn_of_other_readers(&counts).await;
         if self.execute {
             let result = redrive.execute().await;
             print_progress(redrive.redriven, redrive.total, true);
