@@ -40,10 +40,11 @@ pub struct TablePosition {
     pub generation: i32,
     /// How many partitions the topic had at the last commit, or 0.
     #[serde(default)]
-    partitions: usize,
-    /// The topic has got partitions other than by a doubling, so a key may have moved to a lower one.
+    pub(crate) partitions: usize,
+    /// How many partitions the topic had before the doublings that the capture has seen, and when it saw the last one. It is
+    /// reset if the topic gets partitions in another way.
     #[serde(default)]
-    pub has_moved_keys: bool,
+    pub(crate) doubled: Option<(usize, i64)>,
     #[serde(default)]
     pub newest_columns: Option<NewestColumns>,
     /// How many rows the retention of the table has deleted.
@@ -194,9 +195,11 @@ impl TablePosition {
         }
         if captured.partitions > self.partitions {
             let factor = captured.partitions.checked_div(self.partitions);
-            self.has_moved_keys |= factor.is_some_and(|it| {
-                !it.is_power_of_two() || it * self.partitions != captured.partitions
+            let is_doubling = factor.is_some_and(|it| {
+                it.is_power_of_two() && it * self.partitions == captured.partitions
             });
+            let first = self.doubled.map_or(self.partitions, |it| it.0);
+            self.doubled = is_doubling.then_some((first, captured.begun_ms));
             self.partitions = captured.partitions;
         }
         let newest = self

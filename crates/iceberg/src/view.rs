@@ -1,7 +1,8 @@
 //! The SQL view with the newest row of each key, without the keys that were deleted.
 //!
-//! Rows are ordered by their generation, their partition and their offset, because a doubling moves a key only to a higher
-//! partition. If keys have moved in another way, only the timestamps tell which partition has the newest row.
+//! Within a generation, offsets order the rows of one partition, and timestamps order those of different partitions. The
+//! exception is a *family*: a partition and those that doublings have split from it. A doubling moves a key only to a higher
+//! partition of its family, so that one is newer, unless the lower one has a row from after the last doubling.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +28,11 @@ pub enum SqlDialect {
 /// What the view needs to know of a table. Brokers send it to the command line. All names are those of columns.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct StateView {
-    pub orders_by_time: bool,
+    /// The number of families, or 0 if it is not known yet.
+    #[serde(default)]
+    families: usize,
+    #[serde(default)]
+    doubled_ms: Option<i64>,
     key: String,
     partition: String,
     offset: String,
@@ -183,7 +188,8 @@ impl StateView {
         };
         let name = |source| Some(find(source)?.name.clone());
         Some(StateView {
-            orders_by_time: position.has_moved_keys,
+            families: position.doubled.map_or(position.partitions, |it| it.0),
+            doubled_ms: position.doubled.map(|it| it.1),
             key: name("_key")?,
             partition: name(PARTITION)?,
             offset: name("_offset")?,
@@ -223,24 +229,29 @@ impl StateView {
             &self.tombstone,
         ]
         .map(quoted);
-        let (mut order, mut source) = (
+        let (mut order, identity) = (
             Vec::from_iter(self.generation.as_ref().map(quoted)),
-            source.to_owned(),
+            self.identity(&key),
         );
-        let identity = self.identity(&key);
-        // Producers hash the schema ID with the key, so a new schema also moves it to any partition.
-        if self.orders_by_time || identity != key {
-            let in_order = if self.orders_by_time {
-                vec![identity.clone(), partition.clone()]
-            } else {
-                vec![key.clone()]
-            };
-            let in_order = [in_order, order.clone()].concat().join(", ");
-            source = format!(
-                "(select *, max({timestamp}) over (partition by {in_order}) as _ottla_time from {source}) as timed"
+        // Producers hash the schema ID with the key, so a key with a new schema can be in any partition.
+        let same_key = [vec![key.clone()], order.clone()].concat().join(", ");
+        let newest_in =
+            |place: &str| format!("max({timestamp}) over (partition by {same_key}, {place})");
+        let family = match self.families {
+            0 => partition.clone(),
+            count => format!("{partition} % {count}"),
+        };
+        let mut times = format!("{} as _ottla_time", newest_in(&family));
+        order.push("_ottla_time".to_owned());
+        if let Some(doubled_ms) = self.doubled_ms {
+            let doubled = dialect.timestamp(doubled_ms);
+            times += &format!(
+                ", greatest({}, {doubled}) as _ottla_late",
+                newest_in(&partition)
             );
-            order.push("_ottla_time".to_owned());
+            order.push("_ottla_late".to_owned());
         }
+        let source = format!("(select *, {times} from {source}) as timed");
         order.extend([partition, offset]);
         let order = Vec::from_iter(order.iter().map(|it| format!("{it} desc"))).join(", ");
         let kept = self
@@ -337,6 +348,13 @@ impl StateView {
 }
 
 impl SqlDialect {
+    fn timestamp(self, time_ms: i64) -> String {
+        match self {
+            SqlDialect::DuckDb => format!("to_timestamp({time_ms} / 1000)"),
+            SqlDialect::Spark => format!("timestamp_millis({time_ms})"),
+        }
+    }
+
     fn type_name(self, of_iceberg: &str) -> &str {
         match (of_iceberg, self) {
             ("timestamp", SqlDialect::Spark) => "timestamp_ntz",

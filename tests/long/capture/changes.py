@@ -102,7 +102,7 @@ def debezium(lab: Lab) -> None:
     check(not different and changes[1:] == (0, 3), f"the view of {changes[0]} changes equals the {count} rows of the table", (changes, different[:4]))
 
     site.ottla("capture flush codes")
-    statement = site.ottla("capture view codes --engine spark --table c.ottla.codes --order-by-time").strip().removesuffix(";")
+    statement = site.ottla("capture view codes --engine spark --table c.ottla.codes").strip().removesuffix(";")
     found = spark.spark(lab, site.catalog_uri, statement, "select count(*), min(zip), max(zip) from codes_current")
     check(found == ["[2,10,x]"], "the view for Spark has the rows of another table", found)
 
@@ -113,8 +113,8 @@ def growth(lab: Lab) -> None:
     site.ottla("topic create in -p 2 -c ottla.partitions.quiet.ms=1000")
     site.ottla("capture create c --topic in --value text")
 
-    def write(value: str, times: int, timestamp: int) -> None:
-        producer = Producer(records.producer_settings(lab.bootstrap))
+    def write(value: str, times: int, timestamp: int, **settings: str) -> None:
+        producer = Producer(records.producer_settings(lab.bootstrap) | settings)
         for key in list(range(40)) * times:
             producer.produce("in", None if key == 7 else value, str(key), timestamp=timestamp)
         producer.flush()
@@ -136,5 +136,7 @@ def growth(lab: Lab) -> None:
     expect("new", "and after the topic was created again")
     site.ottla("topic alter in --partitions 5")
     write("moved", 1, 1_798_588_800_010)
-    site.database.sql(until("the view orders by time", lambda: "_ottla_time" in (it := site.ottla("capture view c")) and it))
+    site.database.sql(until("the view knows of the new partitions", lambda: "% 5" in (it := site.ottla("capture view c")) and it))
     expect("moved", "a new view is right after keys have moved to lower partitions")
+    write("other", 1, 1_798_588_800_011, partitioner="fnv1a")
+    expect("other", "and after a producer with another partitioner has written them")

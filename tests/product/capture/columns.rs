@@ -24,6 +24,10 @@ pub(crate) fn add(suite: &mut Suite) {
         "capture_has_a_view_and_orders_the_rows_of_a_new_topic",
         view,
     );
+    suite.standalone(
+        "capture_has_a_view_that_orders_partitions_by_time",
+        view_of_partitions,
+    );
 }
 
 fn present(lake: &Lake, broker: &JobBroker, name: &str) -> Vec<String> {
@@ -113,6 +117,26 @@ fn mirror() {
     assert_eq!(present(&lake, &broker, "value"), ["new"]);
 }
 
+/// Producers with different partitioners write the same key to different partitions.
+fn view_of_partitions() {
+    let (_lake, broker) = Lake::start();
+    broker.run("topic create three -p 3");
+    broker.run("capture create c --topic three --value text");
+    broker.run("produce three -p 2 --key k --value old");
+    broker.run("produce three -p 0 --key k --value new");
+    broker.run("capture flush c");
+    broker
+        .run("capture view c")
+        .expect_text(r#"max("_timestamp") over (partition by "_key", "_generation", "_kafka_partition""#)
+        .expect_text(r#"order by "_generation" desc, _ottla_time desc, "_kafka_partition" desc, "_offset" desc"#);
+    broker.run("topic alter three --partitions 6");
+    broker.run("produce three -p 3 --key k --value moved");
+    broker.run("capture flush c");
+    let site = Site(broker.0.bootstrap());
+    site.wait_for("capture view c", "_ottla_time desc, _ottla_late desc");
+    site.wait_for("capture view c", r#""_kafka_partition" % 3"#);
+}
+
 /// `tests/long/capture` runs the SQL.
 fn view() {
     let (lake, broker) = Lake::start();
@@ -123,7 +147,8 @@ fn view() {
     broker.run("topic create in -p 2");
     broker.run("produce in --key k --value new");
     assert_eq!(lake.column(&broker, "_generation"), ["0", "1"]);
-    let order = r#"order by "_generation" desc, "_kafka_partition" desc, "_offset" desc"#;
+    let order =
+        r#"order by "_generation" desc, _ottla_time desc, "_kafka_partition" desc, "_offset" desc"#;
     broker
         .run("capture view c")
         .expect_text(r#"view "c_current""#)
@@ -135,7 +160,7 @@ fn view() {
     broker.run("capture flush c");
     Site(broker.0.bootstrap()).wait_for(
         "capture view c --engine spark --table t",
-        "_ottla_time desc",
+        "`_kafka_partition` % 3",
     );
     expect_usage_error(broker.tool("capture view c --engine spark"), "--table");
 }

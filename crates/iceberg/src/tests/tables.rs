@@ -142,13 +142,19 @@ fn a_position_notes_what_changes_the_order_of_rows() {
         position.restart(&source(), offsets.into());
         assert_eq!(position.generation, generation);
     }
-    for (partitions, has_moved_keys) in [(2, false), (8, false), (4, false), (24, true), (48, true)]
-    {
+    for (partitions, first) in [
+        (2, None),
+        (8, Some(2)),
+        (4, Some(2)),
+        (16, Some(2)),
+        (24, None),
+        (48, Some(24)),
+    ] {
         position.add(&CapturedOffsets {
             partitions,
             ..CapturedOffsets::default()
         });
-        assert_eq!(position.has_moved_keys, has_moved_keys);
+        assert_eq!(position.doubled.map(|it| it.0), first);
     }
 }
 

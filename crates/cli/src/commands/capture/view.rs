@@ -39,11 +39,6 @@ pub(crate) struct ViewCaptureArgs {
     #[arg(long = "name", value_name = "NAME")]
     view_name: Option<String>,
 
-    /// If a key has rows in several partitions, choose by their timestamps; use it if producers have different partitioners, or
-    /// `ottla topic alter --partitions` has moved keys
-    #[arg(long)]
-    order_by_time: bool,
-
     /// A column of the database has been renamed, so its earlier values belong to the new one; may be repeated
     #[arg(long, value_name = "OLD=NEW")]
     renamed: Vec<String>,
@@ -60,7 +55,6 @@ impl ViewCaptureArgs {
         let (client, job) = self.job.open_as(JobKind::Capture).await?;
         let (described, scan, mut view) = wait_for_view(&client, &job).await?;
         let name = &job.name;
-        view.orders_by_time |= self.order_by_time;
         for pair in &self.renamed {
             if !pair
                 .split_once('=')
