@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::job_definition::job_source;
-use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::{FORWARD_TO, ID_PREFIX, RETRY_GROUP};
 
-use super::{ConfigResourceId, Configs, MetadataImage, ResourceType};
+use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 
 use crate::config::{is_job_option, is_strict, needs_lookups_level};
 
@@ -19,6 +19,14 @@ impl MetadataImage {
             || self
                 .defined_jobs()
                 .any(|it| it.1.keys().any(|key| is_job_option(key)))
+    }
+
+    /// The topics through which a consumer group receives its retries.
+    pub fn retry_targets(&self, group: &str) -> impl Iterator<Item = &Arc<TopicImage>> {
+        let own = self
+            .job_topics()
+            .filter(move |it| it.configs.get(RETRY_GROUP).map(|it| it.trim()) == Some(group));
+        own.filter_map(|it| self.topic(it.configs.get(FORWARD_TO)?.trim()))
     }
 
     /// The group ID and the configs of each function and push subscription.

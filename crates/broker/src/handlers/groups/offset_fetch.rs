@@ -1,6 +1,7 @@
 //! OffsetFetch: the committed offsets of groups. One group until version 7, several from version 8
-//! on.
+//! on. A group is at offset 0 in the topic that delivers its retries, until it commits another.
 
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
 use ottla_group_coordinator::operations::{
     OffsetFetch, OffsetFetchPartitionResult, OffsetFetchTopic, OffsetFetchTopicResult,
 };
+use ottla_metadata::image::TopicImage;
 use ottla_network::server::ClientPeer;
 use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use ottla_protocol::messages::offset_fetch_response::{
@@ -115,6 +117,7 @@ fn fetch(
     } else {
         Vec::new()
     };
+    let wants_all = group_request.topics.is_none();
     let (wanted, rejected) = check_topics(call, group_request.topics);
     let input = GroupInput::OffsetFetch(OffsetFetch {
         group_id: group_id.to_string(),
@@ -139,7 +142,11 @@ fn fetch(
             None => Err(ErrorCode::GroupAuthorizationFailed),
         };
         let (error, topics) = match fetched {
-            Ok(fetched) => {
+            Ok(mut fetched) => {
+                let image = broker.metadata_cache.current();
+                for topic in image.retry_targets(&group_id) {
+                    start_at_zero(&mut fetched, topic, wants_all);
+                }
                 let shown = |topic| named(&broker, &peer, topic, version);
                 let topics = fetched.into_iter().filter_map(shown).chain(rejected);
                 (ErrorCode::None, topics.collect())
@@ -150,6 +157,34 @@ fn fetch(
             group_id,
             error,
             topics,
+        }
+    }
+}
+
+/// With `auto.offset.reset=latest`, a consumer would otherwise skip the retries that are due before it has read a partition.
+fn start_at_zero(fetched: &mut Vec<OffsetFetchTopicResult>, topic: &TopicImage, wants_all: bool) {
+    if wants_all && fetched.iter().all(|it| *it.name != *topic.name) {
+        fetched.push(OffsetFetchTopicResult {
+            name: topic.name.to_string(),
+            topic_id: topic.id,
+            partitions: Vec::new(),
+        });
+    }
+    let numbers = 0..topic.partitions.len() as i32;
+    for found in fetched.iter_mut().filter(|it| *it.name == *topic.name) {
+        if wants_all {
+            let known = BTreeSet::from_iter(found.partitions.iter().map(|it| it.partition));
+            let missing = numbers.clone().filter(|it| !known.contains(it));
+            found
+                .partitions
+                .extend(missing.map(|it| failed(it, ErrorCode::None)));
+        }
+        for it in &mut found.partitions {
+            if (it.offset, it.error) == (Offset::NONE, ErrorCode::None)
+                && numbers.contains(&it.partition)
+            {
+                it.offset = Offset::ZERO;
+            }
         }
     }
 }
