@@ -133,11 +133,6 @@ impl TopicSettings {
         })
     }
 
-    /// Whether the records of one batch count against each other's expected offsets.
-    pub fn has_strict_conditions(&self) -> bool {
-        self.config.has_strict_conditions
-    }
-
     /// Whether the topic accepts command headers.
     pub fn has_commands(&self) -> bool {
         self.config.expected_offsets || self.config.forwarding.is_some()

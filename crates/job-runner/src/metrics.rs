@@ -108,10 +108,6 @@ impl JobRunner {
             "ottla_unexpected_offsets_total",
             self.broker.statuses.jobs.unexpected_offsets.get(),
         );
-        page.sample(
-            "ottla_unchecked_conflicts_total",
-            self.broker.statuses.jobs.unchecked_conflicts.get(),
-        );
     }
 
     fn write_function_and_push_metrics(&self, page: &mut MetricsPage) {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use ottla_platform::seed::HashMap;
-use ottla_protocol::records::{Batch, BatchHeader, EndTransactionMarker};
+use ottla_protocol::records::{Batch, EndTransactionMarker};
 use ottla_protocol::{LeaderEpoch, Offset};
 use siphasher::sip128::SipHasher13;
 
@@ -36,8 +36,6 @@ impl KeyHash {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ExpectedOffsets {
     pub all: Vec<Expectation>,
-    /// The records of the batch's own open transaction count as later ones too.
-    pub is_strict: bool,
     /// The lookup has covered the log below this offset.
     pub(crate) looked_up_below: Option<Offset>,
 }
@@ -74,7 +72,6 @@ impl ExpectedOffsets {
     pub fn new(all: Vec<Expectation>) -> ExpectedOffsets {
         ExpectedOffsets {
             all,
-            is_strict: false,
             looked_up_below: None,
         }
     }
@@ -174,18 +171,15 @@ impl KeyHeads {
     pub(crate) fn check(
         &self,
         expected: &ExpectedOffsets,
-        header: &BatchHeader,
         log_start: Offset,
     ) -> Result<(), Rejection> {
         if !self.is_complete() || expected.looked_up_below < Some(self.from) {
             return Err(Rejection::ConditionFailed);
         }
         for it in &expected.all {
-            let others = self.open.iter().filter(|(producer_id, _)| {
-                expected.is_strict || **producer_id != header.producer_id
-            });
-            let known = others
-                .map(|(_, keys)| keys)
+            let known = self
+                .open
+                .values()
                 .chain([&self.decided])
                 .filter_map(|keys| keys.get(&it.key).copied());
             let found = known

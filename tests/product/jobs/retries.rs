@@ -1,5 +1,6 @@
 //! Retries and dead letters of consumer groups, and expected offsets.
 
+use ottla_client::TopicPartition;
 use ottla_tests::Suite;
 use ottla_tests::metrics_page::metric;
 use ottla_tests::transactional::TestTransactionalProducer;
@@ -16,6 +17,14 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "expected_offsets_reject_stale_writes_also_after_a_restart",
         expected_offsets,
+    );
+    suite.standalone(
+        "expected_offsets_let_one_record_of_a_batch_win_at_most",
+        conflict_in_batch,
+    );
+    suite.standalone(
+        "job_for_retries_reaches_a_group_that_has_no_offsets",
+        first_retry,
     );
     suite.standalone(
         "expected_offsets_count_open_transactions_but_not_aborted_ones",
@@ -197,4 +206,40 @@ fn expected_and_transactions() {
     until("the aborted record does not count", SETTLED_WITHIN, || {
         (broker.tool(first).run().code == Some(0)).then_some(())
     });
+}
+
+fn conflict_in_batch() {
+    let broker = JobBroker::start();
+    broker.run("topic create events -c ottla.expected.offsets=true");
+    let write = "produce events -k : -H ottla-expected-key-offset=-1 -X linger.ms=1000";
+    let failed = broker.tool(write).stdin("ann:first\nann:second\n").fail();
+    failed.expect_error_text("INVALID_UPDATE_VERSION");
+    assert!(broker.values("events").len() <= 1);
+}
+
+/// The consumers start at the end of a partition for which their group has no offset.
+fn first_retry() {
+    let broker = JobBroker::start();
+    broker.run("topic create orders -p 2");
+    broker.run("retry create billing --topic orders --backoff immediate");
+    broker.run("produce billing.retry --key k --value order");
+    broker.expect_values("billing.again", &["order"]);
+    let access = RecordAccess::at(&broker.0.bootstrap());
+    let offsets = |group| {
+        let admin = access.client.admin();
+        access.runtime.block_on(async {
+            let all = admin.group_offsets(group).await.unwrap();
+            let one = admin
+                .stable_offset(group, &TopicPartition::new("billing.again", 1))
+                .await
+                .unwrap();
+            Vec::from_iter(all.into_values().flatten().chain(one).map(|it| it.offset.0))
+        })
+    };
+    assert_eq!([offsets("billing"), offsets("other")], [vec![0; 3], vec![]]);
+    broker
+        .run("consume billing.again --group billing --count 1")
+        .expect_text("order");
+    broker.run("group reset-offsets billing --topic billing.again --to latest --execute");
+    assert!(offsets("billing").contains(&1));
 }

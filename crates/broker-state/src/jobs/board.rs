@@ -21,8 +21,6 @@ use crate::partitions::PartitionId;
 
 /// A reading is too low by the time that its response takes, so a slow one is not used.
 const READING_WAIT_MAX: Duration = Duration::from_millis(250);
-/// The warning about conflicts within a batch is repeated at most this often.
-const CONFLICT_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub struct JobBoard {
@@ -30,9 +28,6 @@ pub struct JobBoard {
     /// By group and partition.
     pub statuses: Mutex<BTreeMap<(String, i32), PublishedStatus>>,
     pub unexpected_offsets: Counter,
-    /// Batches with conditions that conflict with each other, which `ottla.expected.offsets=true` has accepted.
-    pub unchecked_conflicts: Counter,
-    conflict_warned_at: Mutex<Option<Duration>>,
     pub push_dead_letters: Counter,
     pub push_expired: Counter,
     /// The job runner sets it when it starts.
@@ -150,21 +145,6 @@ impl JobBoard {
 }
 
 impl BrokerContext {
-    /// Reports that a topic has accepted a batch in which one record violates the condition of another.
-    pub fn note_unchecked_conflict(&self, topic: &str) {
-        let (board, now) = (&self.statuses.jobs, self.clock.monotonic());
-        board.unchecked_conflicts.increment();
-        let mut warned_at = board.conflict_warned_at.lock();
-        if warned_at.is_none_or(|it| now >= it + CONFLICT_WARNING_INTERVAL) {
-            *warned_at = Some(now);
-            tracing::warn!(
-                topic,
-                "A batch has a record with an expected offset after another record of the same key or partition. If they \
-                 come from different threads, an update can be lost; set ottla.expected.offsets=strict on the topic"
-            );
-        }
-    }
-
     /// Reports offsets that were deleted before a share group had finished them, if it is a push subscription.
     pub(crate) fn note_expired_pushes(
         &self,

@@ -16,8 +16,8 @@ use crate::image::Configs;
 /// The topic config that names whose permissions the topic's job has. Only brokers set and read it.
 pub const JOB_PRINCIPAL: &str = "ottla.job.principal";
 
-/// The value of `ottla.expected.offsets` with which the records of one batch count against each other.
-pub(super) const STRICT: &str = "strict";
+/// A value of `ottla.expected.offsets` that means the same as `true`, but needs a higher record level.
+const STRICT: &str = "strict";
 
 pub(super) const EXPECTED: TopicConfigKey = key(
     (
@@ -26,9 +26,8 @@ pub(super) const EXPECTED: TopicConfigKey = key(
         "false",
         ConfigValidator::OneOfAnyCase(&["false", "true", STRICT]),
     ),
-    "With strict, producers can use the headers ottla-expected-offset and ottla-expected-key-offset, which reject a record \
-     if the partition or the key has a newer one. The value true does not compare the records of one batch, so two threads \
-     that share a producer can both succeed.",
+    "With true or strict, which mean the same, producers can use the headers ottla-expected-offset and \
+     ottla-expected-key-offset. They reject a record if the partition or the key has a newer one.",
 );
 pub(super) const BY_KEY: TopicConfigKey = key(
     (
@@ -101,7 +100,8 @@ pub(super) const BACKOFF: TopicConfigKey = key(
 );
 pub(super) const GROUP: TopicConfigKey = key(
     (RETRY_GROUP, ConfigType::String, "", ConfigValidator::Any),
-    "The consumer group that the dead letters of a retry topic belong to. By default, they belong to the group of the job.",
+    "The consumer group that a retry topic belongs to. It starts at offset 0 in ottla.forward.to, and owns the dead letters. \
+     By default, they belong to the group of the job.",
 );
 
 /// The configs of a waiting topic.

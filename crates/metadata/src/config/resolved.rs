@@ -20,8 +20,6 @@ pub struct TopicConfig {
     pub expected_offsets: bool,
     /// `ottla.key.index`, without regard to expected offsets.
     pub key_index: KeyIndex,
-    /// Whether that config is `strict`.
-    pub has_strict_conditions: bool,
     /// `ottla.forward.to` and what goes with it.
     pub forwarding: Option<Forwarding>,
     /// `ottla.mirror` and what goes with it.
@@ -177,9 +175,6 @@ impl ConfigValues {
             dead_letter_queue_enabled: self.boolean("errors.deadletterqueue.group.enable"),
             key_index: KeyIndex::of_config(self.text(KEY_INDEX)),
             expected_offsets: !self.text(EXPECTED_OFFSETS).eq_ignore_ascii_case("false"),
-            has_strict_conditions: self
-                .text(EXPECTED_OFFSETS)
-                .eq_ignore_ascii_case(super::forwarding::STRICT),
             forwarding: self.forwarding(),
             mirror: super::MirrorConfig::read(|name| self.text(name)),
             is_restoring: self.boolean(super::mirror::RESTORE.name),

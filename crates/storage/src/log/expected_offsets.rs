@@ -161,14 +161,10 @@ impl LogInner {
             .filter(|it| (it.term, it.end) == (self.last_term(), self.derived.next_offset))
     }
 
-    pub(super) fn check_expected(
-        &self,
-        expected: &ExpectedOffsets,
-        header: &BatchHeader,
-    ) -> Result<(), Rejection> {
+    pub(super) fn check_expected(&self, expected: &ExpectedOffsets) -> Result<(), Rejection> {
         self.current_key_heads()
             .ok_or(Rejection::ConditionFailed)?
-            .check(expected, header, self.log_start_offset)
+            .check(expected, self.log_start_offset)
     }
 
     /// Called before the leader appends a batch with this header.

@@ -471,7 +471,7 @@ impl LogInner {
                     && (matches!(checked, SequenceCheck::Valid)
                         || PlantedBug::ExpectedBeforeDuplicate.is_active()) =>
             {
-                self.check_expected(expected, &batch.header)
+                self.check_expected(expected)
                     .map_or_else(SequenceCheck::Rejected, |()| checked)
             }
             checked => checked,

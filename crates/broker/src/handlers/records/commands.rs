@@ -36,13 +36,9 @@ pub(super) fn carry_out(
             .map_or(0, |_| broker.random.lock().next_u64()),
     };
     let (batch, expected) = rules.apply(batch)?;
-    match conflict_in_batch(batch.batch(), &expected)? {
-        Some(batch_index) if settings.has_strict_conditions() => {
-            broker.statuses.jobs.unexpected_offsets.increment();
-            return Err(CheckError::ConflictInBatch { batch_index });
-        }
-        Some(_) => broker.note_unchecked_conflict(&target.topic.name),
-        None => {}
+    if let Some(batch_index) = conflict_in_batch(batch.batch(), &expected)? {
+        broker.statuses.jobs.unexpected_offsets.increment();
+        return Err(CheckError::ConflictInBatch { batch_index });
     }
     let expectation = |it: ExpectedOffset| Expectation {
         batch_index: it.batch_index,
@@ -50,11 +46,8 @@ pub(super) fn carry_out(
         offset: it.offset,
         later: None,
     };
-    let expected = (!expected.is_empty()).then(|| {
-        let mut expected = ExpectedOffsets::new(expected.into_iter().map(expectation).collect());
-        expected.is_strict = settings.has_strict_conditions();
-        expected
-    });
+    let expected = (!expected.is_empty())
+        .then(|| ExpectedOffsets::new(expected.into_iter().map(expectation).collect()));
     Ok((batch, expected.map(Box::new)))
 }
 

@@ -28,7 +28,7 @@ use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use ottla_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes};
-use ottla_protocol::records::{CheckError, RecordError, check};
+use ottla_protocol::records::{CheckError, check};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{AppendError, AppendedBatch};
 use ottla_storage::{Rejection, submit_together};
@@ -165,8 +165,8 @@ struct ProposedBatch {
     more_replicas: Option<ReplicationWait>,
     /// Returned with a rejection.
     log_start_offset: Offset,
-    /// For a batch with expected offsets: the broker that counts its rejection, and whether the topic is strict.
-    conditional: Option<(Arc<BrokerContext>, bool)>,
+    /// For a batch with expected offsets: the broker that counts its rejection.
+    conditional: Option<Arc<BrokerContext>>,
 }
 
 impl PendingProduce {
@@ -243,18 +243,14 @@ impl PendingProduce {
                     }
                 }
                 Ok(Ok(Err(AppendError::Rejected(
-                    rejection @ Rejection::UnexpectedOffset { batch_index, .. },
+                    rejection @ Rejection::UnexpectedOffset { .. },
                 )))) => {
-                    // Java gives the records beside a named one a general error, which other threads could not tell from a failure.
-                    let is_strict = conditional.as_ref().is_some_and(|it| it.1);
-                    conditional.inspect(|it| it.0.statuses.jobs.unexpected_offsets.increment());
+                    conditional.inspect(|it| it.statuses.jobs.unexpected_offsets.increment());
                     let error = PartitionProduceError {
                         code: append_error(&rejection.into()),
                         message: Some(rejection.to_string()),
-                        records: Vec::from_iter((!is_strict).then(|| RecordError {
-                            batch_index,
-                            message: rejection.to_string(),
-                        })),
+                        // Java gives the records beside a named one a general error, which other threads could not tell from a failure.
+                        records: Vec::new(),
                         log_start_offset,
                     };
                     reject(answer, error, self.version);
@@ -403,12 +399,7 @@ fn propose(
         batch.batch(),
         &rules,
     )?;
-    let conditional = target.expected.is_some().then(|| {
-        (
-            Arc::clone(call.broker),
-            replica.settings.has_strict_conditions(),
-        )
-    });
+    let conditional = target.expected.is_some().then(|| Arc::clone(call.broker));
     let sent = match replica.settings.schema_validation(&topic.name) {
         None => target.propose(batch)?,
         Some(validation) => validate_and_propose(target, validation, batch)?,

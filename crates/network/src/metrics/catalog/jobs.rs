@@ -74,8 +74,4 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     counter("ottla_key_lookups_total", "Lookups of a key in one partition, by whether they were answered or have failed.").by(&["outcome"]),
     gauge("ottla_key_lookup_threads", "Lookups of keys that are reading the disk (limit 8). Further ones wait."),
     counter("ottla_unexpected_offsets_total", "Batches rejected because an expected offset was outdated."),
-    counter(
-        "ottla_unchecked_conflicts_total",
-        "Batches that ottla.expected.offsets=true has accepted although an earlier record in them conflicts with an expected offset.",
-    ),
 ];
