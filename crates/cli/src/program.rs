@@ -2,15 +2,18 @@
 
 use std::process::ExitCode;
 
+use crate::arguments::{OttlaArgs, OttlaCommand};
 use crate::commands::kafka_tools;
-use crate::{arguments::OttlaArgs, commands, profiles};
+use crate::{commands, profiles};
 
 pub fn run() -> ExitCode {
-    // Most files that this program writes contain records or secrets.
-    ottla_platform::process::close_new_files_to_others();
     let result = kafka_tools::run_if_named().unwrap_or_else(|| {
         let arguments = OttlaArgs::parse_or_exit();
         profiles::choose(arguments.profile);
+        // Other files that this program writes may contain records or secrets.
+        if !matches!(arguments.command, OttlaCommand::Man(_)) {
+            ottla_platform::process::close_new_files_to_others();
+        }
         commands::run(arguments.command)
     });
     match result {

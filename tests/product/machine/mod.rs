@@ -29,6 +29,7 @@ pub(crate) fn suite() -> Suite {
             "other_users_can_read_neither_new_nor_existing_data",
             permissions,
         )
+        .standalone("man_pages_are_for_all_users", man_pages)
         .standalone(
             "connections_cannot_take_the_descriptors_of_the_log",
             descriptors,
@@ -169,6 +170,17 @@ fn permissions() {
     broker.start_again().expect("it starts again");
     broker.kill();
     assert_eq!(open_to_others("2"), not_ours);
+}
+
+fn man_pages() {
+    let directory = TempDir::new().expect("there is room for a folder");
+    Tool::program("sh")
+        .args(["-c", "umask 022; exec \"$0\" man \"$1\""])
+        .arg(ottla_program().expect("the program can be built"))
+        .arg(directory.path())
+        .succeed();
+    let page = directory.path().join("ottla.1").metadata();
+    assert_eq!(page.expect("it exists").permissions().mode() & 0o777, 0o644);
 }
 
 fn descriptors() {
