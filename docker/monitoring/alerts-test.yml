@@ -285,6 +285,28 @@ tests:
               runbook: docs/operate/alerts.md#ottlajobstalled
   - interval: 1m
     input_series:
+      - { series: 'ottla_job_missed{job_name="a"}', values: 0 1 }
+      - { series: 'ottla_job_missed{job_name="b"}', values: 0 0 }
+      - { series: 'ottla_hold_rejecting{topic="dlq.a"}', values: _ 1 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaJobMissedRecords }
+      - { eval_time: 0m, alertname: OttlaHoldRejectsRecords }
+      - eval_time: 1m
+        alertname: OttlaJobMissedRecords
+        exp_alerts:
+          - exp_labels: { severity: critical, job_name: a }
+            exp_annotations:
+              summary: "Job a has stopped, because retention or compaction could not wait for it any longer."
+              runbook: docs/operate/alerts.md#ottlajobmissedrecords
+      - eval_time: 1m
+        alertname: OttlaHoldRejectsRecords
+        exp_alerts:
+          - exp_labels: { severity: critical, topic: dlq.a }
+            exp_annotations:
+              summary: "Topic dlq.a rejects records, because its delayed records or dead letters take too much space."
+              runbook: docs/operate/alerts.md#ottlaholdrejectsrecords
+  - interval: 1m
+    input_series:
       - { series: 'ottla_function_records_total{instance="a", outcome="expired"}', values: 0+0x10 5+0x20 }
       - { series: 'ottla_push_records_total{instance="a", outcome="dead_letter"}', values: 0+0x10 1+0x20 }
       - { series: 'ottla_push_records_total{instance="a", outcome="expired"}', values: 0+0x10 1+0x20 }

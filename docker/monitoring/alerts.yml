@@ -140,6 +140,18 @@ groups:
         annotations:
           summary: "Job {{ $labels.job_name }} is not delivering its records."
           runbook: docs/operate/alerts.md#ottlajobstalled
+      - alert: OttlaJobMissedRecords
+        expr: max by (job, job_name) (ottla_job_missed) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Job {{ $labels.job_name }} has stopped, because retention or compaction could not wait for it any longer."
+          runbook: docs/operate/alerts.md#ottlajobmissedrecords
+      - alert: OttlaHoldRejectsRecords
+        expr: max by (job, topic) (ottla_hold_rejecting) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Topic {{ $labels.topic }} rejects records, because its delayed records or dead letters take too much space."
+          runbook: docs/operate/alerts.md#ottlaholdrejectsrecords
       - alert: OttlaFunctionMissedRecords
         expr: increase(ottla_function_records_total{outcome="expired"}[15m]) > 0
         labels: { severity: warning }

@@ -31,7 +31,7 @@ pub(crate) async fn free_space(broker: Weak<BrokerContext>) {
         }
         // The directories free what they can by themselves first, because a deletion needs some space too.
         maintain(full.clone()).await;
-        let mut replicas = broker.partitions.open_replicas();
+        let mut replicas = broker.replicas_to_clean();
         replicas.retain(|it| it.partition.log().directory().is_full());
         let broker = &*broker;
         let free = |partition: Partition| async move {

@@ -3,7 +3,7 @@
 //!
 //! Nothing is decided here: planners determine what is due, and these tasks carry it out.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -13,7 +13,6 @@ use ottla_broker_state::jobs::maintain_runs;
 use ottla_broker_state::limits::{
     LOG_DIR_MAINTENANCE_INTERVAL, RETENTION_CONCURRENCY_MAX, RETENTION_TIMEOUT,
 };
-use ottla_broker_state::partitions::ReplicaManager;
 use ottla_config::{Config, LagLimits};
 use ottla_network::server::SocketServer;
 use ottla_platform::clock::Clock;
@@ -42,21 +41,16 @@ impl LogMaintenance {
             Arc::clone(network),
             cleaner.config_sender(),
         );
-        let retention = retention(
-            [&broker.partitions, &broker.storage.witnesses].map(Arc::clone),
-            Arc::clone(&broker.clock),
-            broker.config.log.retention_check_interval,
-        );
         let mut tasks = vec![
             tokio::spawn(settings),
-            tokio::spawn(retention),
+            tokio::spawn(retention(Arc::downgrade(broker))),
             tokio::spawn(full_disk::free_space(Arc::downgrade(broker))),
             tokio::spawn(memory_monitor::run(
                 Arc::downgrade(broker),
                 Arc::clone(network),
             )),
             tokio::spawn(maintain_runs(broker)),
-            tokio::spawn(compact(cleaner, Arc::clone(&broker.partitions))),
+            tokio::spawn(compact(cleaner, Arc::downgrade(broker))),
         ];
         for directory in broker.storage.directories.iter() {
             let every = broker.config.producers.expiration_check_interval;
@@ -108,16 +102,25 @@ async fn apply_dynamic_config(
 }
 
 /// Deletes records that exceed a topic's retention, and frees their disk space.
-async fn retention(hosted: [Arc<ReplicaManager>; 2], clock: Arc<dyn Clock>, every: Duration) {
+async fn retention(broker: Weak<BrokerContext>) {
+    let Some(every) = broker
+        .upgrade()
+        .map(|it| it.config.log.retention_check_interval)
+    else {
+        return;
+    };
     let mut ticks = interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // The first tick fires immediately, too soon after the startup for anything new to have expired.
     ticks.tick().await;
     loop {
         ticks.tick().await;
-        let now_ms = clock.now_ms();
-        let replicas =
-            futures::stream::iter([hosted[0].open_replicas(), hosted[1].open_replicas()].concat());
+        let Some(broker) = broker.upgrade() else {
+            return;
+        };
+        let now_ms = broker.clock.now_ms();
+        let witnesses = broker.storage.witnesses.open_replicas();
+        let replicas = futures::stream::iter([broker.replicas_to_clean(), witnesses].concat());
         replicas
             .for_each_concurrent(RETENTION_CONCURRENCY_MAX, |replica| async move {
                 // A partition that cannot commit must not hold up the others. Its deletion stays proposed.
@@ -157,9 +160,12 @@ pub(crate) async fn apply_retention(partition: &Partition, now_ms: i64) {
 }
 
 /// Compacts the logs of topics with `cleanup.policy=compact`, on threads with a low priority if they can be started.
-async fn compact(cleaner: Cleaner, partitions: Arc<ReplicaManager>) {
+async fn compact(cleaner: Cleaner, broker: Weak<BrokerContext>) {
     let open = move || {
-        let open = partitions.open_replicas().into_iter();
+        let open = broker
+            .upgrade()
+            .into_iter()
+            .flat_map(|it| it.replicas_to_clean());
         open.map(|replica| replica.partition).collect()
     };
     let Ok(runtime) = DedicatedRuntime::start_background("ottla-cleaner") else {

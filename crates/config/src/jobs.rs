@@ -12,10 +12,11 @@ use super::settings::MergedSettings;
 
 const ALLOWED_URLS: &str = "ottla.push.allowed.urls";
 
-/// `ottla.capture.*`, `ottla.functions.*` and `ottla.push.*`.
+/// `ottla.capture.*`, `ottla.functions.*`, `ottla.job.*` and `ottla.push.*`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JobLimits {
     pub capture: super::capture::CaptureSettings,
+    pub hold_max: Duration,
     pub workers_max: usize,
     pub worker_memory_bytes: u64,
     pub record_cpu: Duration,
@@ -34,6 +35,7 @@ pub(super) fn job_limits(settings: &MergedSettings, report: &mut ConfigReport) -
         .filter(|it| !it.is_empty());
     JobLimits {
         capture: super::capture::capture_settings(settings, report),
+        hold_max: time(settings.number("ottla.job.hold.ms")),
         workers_max: size(settings.number("ottla.functions.workers.max")),
         worker_memory_bytes: settings
             .number("ottla.functions.memory.bytes")

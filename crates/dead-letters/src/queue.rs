@@ -1,6 +1,7 @@
 //! The dead letters of a group, and selecting some of them.
 
 use std::collections::{HashMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_client::admin::ConfigResource;
@@ -162,6 +163,33 @@ impl DeadLetterQueue {
             seen: RecordSet::new(self.limits.blocks_max),
             left: selection.limit.unwrap_or(u64::MAX),
         }
+    }
+
+    /// The first of these offsets of a partition that has a letter which is neither redriven nor discarded, or else the
+    /// offset up to which it has none.
+    pub async fn first_unhandled(
+        &self,
+        partition: i32,
+        offsets: Range<Offset>,
+    ) -> Result<Offset, LetterError> {
+        let Some((name, end)) = self.ends.iter().find(|it| it.0.partition == partition) else {
+            return Ok(offsets.start);
+        };
+        let (end, bytes_max) = (offsets.end.min(*end), self.limits.decompressed_bytes_max);
+        let mut reader = PartitionReader::new(&self.client, name.clone(), offsets.start, bytes_max);
+        let mut handled_end = offsets.start;
+        while let Some(record) = reader.next_before(end).await? {
+            let offset = record.offset;
+            let state = Letter::parse(&self.group, partition, record).map(|it| self.state(&it));
+            if !matches!(
+                state,
+                None | Some(LetterState::Redriven | LetterState::Discarded)
+            ) {
+                return Ok(offset);
+            }
+            handled_end = offset + 1;
+        }
+        Ok(handled_end.max(reader.read_to.min(end)))
     }
 
     pub async fn letter_at(&mut self, place: LetterPlace) -> Result<Option<Letter>, LetterError> {

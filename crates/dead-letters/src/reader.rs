@@ -15,7 +15,7 @@ pub(crate) struct PartitionReader {
     /// Records before it have been returned or skipped.
     position: Offset,
     /// The end of the batches that were read.
-    read_to: Offset,
+    pub(crate) read_to: Offset,
     batches: VecDeque<Batch>,
     /// The rest of a batch, with its first offset.
     records: Option<(Offset, RecordIter)>,

@@ -8,11 +8,13 @@
 //! - [`position`] tells which records have been delivered, and [`saved`] stores that with a committed offset.
 //! - [`output`] builds the batches of one transaction, and [`placement`] chooses their partitions.
 //! - [`open_transaction`] notices what holds a source back, and [`redriven`] tells where a redriven record comes from.
+//! - [`hold`] decides when retention and compaction stop waiting for a job.
 //! - [`clock`] derives the cluster's time from the clocks of the brokers.
 //! - [`function`] and [`push`] have the rules of functions and of push subscriptions.
 
 pub mod clock;
 pub mod function;
+pub mod hold;
 pub mod intake;
 pub mod open_transaction;
 pub mod output;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_broker_state::context::BrokerContext;
-use ottla_broker_state::jobs::{JobPrincipal, is_paused};
+use ottla_broker_state::jobs::{JobPrincipal, is_paused, missed_reason};
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
 use ottla_job_rules::function::codec::SchemaLookup;
 use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
@@ -151,7 +151,8 @@ impl DefinedSettings {
                 .map(|it| it.peer().principal.to_string())
                 .unwrap_or_default(),
             work: principal.and_then(|it| {
-                it.obstacle_to(broker, &configs)
+                missed_reason(group, &configs)
+                    .or_else(|| it.obstacle_to(broker, &configs))
                     .map_or(Ok((it, definition?)), Err)
             }),
             configs,

@@ -9,18 +9,18 @@
 //! - [`forwarding`] is the loop for a waiting topic, and [`session`] its producer and position between two errors.
 //! - [`mover`] finds the records that are due.
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
-//! - [`cleanup`] tells each replica which records it may delete.
+//! - [`holds`] tells each replica which records retention and compaction must leave alone.
 //! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
 //! - [`clients`] lends connections, [`trust`] loads CA certificates, and [`metrics`] reports on all of this.
 
 mod capture;
-mod cleanup;
 mod clients;
 mod defined;
 mod delivery;
 mod failure;
 mod forwarding;
 pub mod function;
+mod holds;
 mod host;
 mod instance;
 mod metrics;

@@ -1,12 +1,14 @@
 //! The metrics of jobs, and those of the key index, which jobs share with expected offsets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use ottla_broker_state::jobs::is_paused;
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_protocol::extensions::job_definition::job_source;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState};
+use parking_lot::Mutex;
 
 use crate::service::{JobRunner, TRANSACTIONS_MAX};
 
@@ -37,6 +39,8 @@ pub(crate) struct JobMetrics {
     pub(crate) push_requests: [Counter; 4],
     pub(crate) push_filtered: Counter,
     pub(crate) push_held: AtomicUsize,
+    /// The topics that reject records on this broker, because their holds keep too many.
+    pub(crate) rejecting_topics: Mutex<BTreeSet<Arc<str>>>,
 }
 
 #[derive(Default)]
@@ -45,6 +49,7 @@ struct JobSummary {
     partitions: [usize; 4],
     pending_records: u64,
     late_ms: i64,
+    has_missed: bool,
 }
 
 impl JobRunner {
@@ -66,6 +71,11 @@ impl JobRunner {
         jobs.iter().for_each(|(name, job)| {
             _ = family.sample(&[("job_name", name)], job.late_ms as f64 / 1000.0)
         });
+        let mut family = page.family("ottla_job_missed");
+        for (name, job) in &jobs {
+            family.sample(&[("job_name", name)], u64::from(job.has_missed));
+        }
+        self.write_hold_metrics(page);
         page.family("ottla_job_records_total")
             .sample(&[("outcome", "forwarded")], all.forwarded.get())
             .sample(&[("outcome", "dead_letter")], all.dead_letters.get())
@@ -108,6 +118,29 @@ impl JobRunner {
             "ottla_unexpected_offsets_total",
             self.broker.statuses.jobs.unexpected_offsets.get(),
         );
+    }
+
+    fn write_hold_metrics(&self, page: &mut MetricsPage) {
+        let holds = self.broker.statuses.jobs.holds.bytes.lock();
+        let sizes = holds
+            .iter()
+            .map(|(hold, it)| (hold, it.values().sum::<u64>()));
+        let mut sizes = Vec::from_iter(sizes);
+        sizes.sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+        let mut family = page.family("ottla_hold_bytes");
+        for ((group, kind), bytes) in sizes.into_iter().take(LISTED_JOBS_MAX) {
+            family.sample(&[("group", group), ("kind", kind.name())], bytes);
+        }
+        let mut family = page.family("ottla_hold_rejecting");
+        for topic in self
+            .metrics
+            .rejecting_topics
+            .lock()
+            .iter()
+            .take(LISTED_JOBS_MAX)
+        {
+            family.sample(&[("topic", topic)], 1_u64);
+        }
     }
 
     fn write_function_and_push_metrics(&self, page: &mut MetricsPage) {
@@ -157,6 +190,7 @@ impl JobRunner {
                 .entry(group.strip_prefix(ID_PREFIX).unwrap_or(group).to_owned())
                 .or_default();
             job.partitions[status.state as usize] += 1;
+            job.has_missed |= status.missed.is_some();
             job.pending_records += published.pending_records().unwrap_or(0);
             job.late_ms = job
                 .late_ms
@@ -180,7 +214,7 @@ impl JobRunner {
             }
         }
         let mut jobs = Vec::from_iter(jobs);
-        jobs.sort_by_key(|it| it.1.partitions[JobState::Waiting as usize] == 0);
+        jobs.sort_by_key(|it| it.1.partitions[JobState::Waiting as usize] == 0 && !it.1.has_missed);
         jobs.truncate(LISTED_JOBS_MAX);
         jobs
     }

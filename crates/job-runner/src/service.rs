@@ -20,7 +20,6 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::capture::{self, Captures};
-use crate::cleanup::allow_deletion;
 use crate::clients::ClientPool;
 use crate::defined::{self, JobTasks};
 use crate::function::WorkerPool;
@@ -100,8 +99,7 @@ impl Service for JobService {
         // Dropping the set ends all tasks.
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&runner).host_all());
-        tasks.spawn(allow_deletion(Arc::clone(&runner)));
-        tasks.spawn(capture::hold_retention(Arc::clone(&runner)));
+        tasks.spawn(crate::holds::run(Arc::clone(&runner)));
         async move {
             runner.is_stopping.store(true, Ordering::Relaxed);
             // An open transaction would hold back the consumers of its target until the next leader aborts it.
@@ -118,7 +116,7 @@ impl Service for JobService {
     }
 }
 
-pub(crate) fn waiting_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc<TopicImage>> {
+fn waiting_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc<TopicImage>> {
     image
         .job_topics()
         .filter(|it| forwarding_targets(&it.configs).next().is_some())

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
-use ottla_broker_state::jobs::PublishedStatus;
+use ottla_broker_state::jobs::{PublishedStatus, job_configs, missed_reason};
 use ottla_client::TopicPartition;
 use ottla_job_rules::open_transaction::OpenTransactionWatch;
 use ottla_protocol::Offset;
@@ -97,6 +97,14 @@ impl ShownStatus {
         mut status: JobStatus,
         position: Option<(Partition, Offset)>,
     ) {
+        let (group, image) = (&self.key.0, self.broker.metadata_cache.current());
+        status.missed = job_configs(&image, group).and_then(|it| missed_reason(group, it));
+        status.held_bytes = self
+            .broker
+            .statuses
+            .jobs
+            .holds
+            .backlog_bytes(group, self.key.1);
         status.reason = status.reason.or(self.open_transaction());
         status.state = match status.reason {
             _ if is_paused => JobState::Paused,

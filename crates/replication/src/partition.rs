@@ -223,7 +223,7 @@ impl Partition {
         }
         let header = &batch.batch().header;
         if let Err(full) = self.check_room(batch.batch().size_bytes())
-            && !(full == NoRoom::DiskFull
+            && !(full != NoRoom::Backlog
                 && header.attributes.is_control()
                 && self.has_room_for_marker())
         {

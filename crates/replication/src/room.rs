@@ -33,6 +33,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(crate) struct FullMembers {
     lacks_majority: AtomicBool,
+    /// The replica's records that cannot be deleted take too much of its own disk.
+    is_over_hold: AtomicBool,
     has_exhausted: AtomicBool,
     /// The members that reject records from their leader.
     exhausted: Mutex<Vec<NodeId>>,
@@ -90,7 +92,16 @@ impl Partition {
         {
             return Err(NoRoom::DiskFull);
         }
+        if self.state.full_members.is_over_hold.load(Ordering::Relaxed) {
+            return Err(NoRoom::Held);
+        }
         self.log().check_room(size_bytes)
+    }
+
+    /// Sets whether this replica rejects records, because its holds keep too many. Returns the previous value.
+    pub fn set_over_hold(&self, is_over: bool) -> bool {
+        let flag = &self.state.full_members.is_over_hold;
+        flag.swap(is_over, Ordering::Relaxed)
     }
 
     /// Whether this leader may propose a transaction marker although [`check_room`](Self::check_room) fails. Followers

@@ -143,6 +143,11 @@ pub enum FollowerAppendError {
 pub enum NoRoom {
     #[error("the log directory is full")]
     DiskFull,
+    #[error(
+        "the topic's pending delayed records or open dead letters would fill the disk or the tenant's storage: \
+         deliver, redrive or discard them, or add space"
+    )]
+    Held,
     /// The memory for unwritten records is used up.
     #[error("too many records are waiting to be written to the disk: try again later")]
     Backlog,

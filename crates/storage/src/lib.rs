@@ -52,9 +52,9 @@ pub use ids::{LogId, LogIndex, PartitionIdentity};
 pub use key_heads::{Expectation, ExpectedOffsets, KeyHash};
 pub use log::{
     CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompactionPause,
-    CompletionCallback, Corruption, DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError,
-    LogState, OnCorruption, ReadError, ReadSlices, RecoveryReport, RetentionHold, SegmentCheck,
-    SegmentExtent, SegmentRepair, TimestampOffset, is_corruption,
+    CompletionCallback, Corruption, DeliveredRecords, HeldSize, HoldWait, Log, LogCopy,
+    LogFoundation, LogOpenError, LogState, OnCorruption, OverdueRecords, ReadError, ReadSlices,
+    RecoveryReport, SegmentCheck, SegmentExtent, SegmentRepair, TimestampOffset, is_corruption,
 };
 pub use lookup::{KeyAnswer, KeyPage, KeyQuery, KeySearchError};
 pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};

@@ -1,19 +1,16 @@
 //! Captures, and what happens when their topic, their store or their table fails. `tests/long/capture` has the tests with DuckDB,
 //! pyiceberg and Spark.
 
-use std::path::PathBuf;
+use std::fs;
 use std::thread::sleep;
-use std::{env, fs};
 
 use ottla_client::ProducerRecord;
 use ottla_iceberg::manifest_list::read_list;
 use ottla_iceberg::metadata::TableMetadata;
-use ottla_platform::disk::{Disk, RealDisk};
 use ottla_tests::registry::{RegistryClient, avro_record};
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use super::lake::Lake;
 use crate::product::common::job_broker::{JobBroker, QUIET};
@@ -40,6 +37,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "capture_waits_after_a_rollback_a_drop_and_a_restore",
         waiting,
+    );
+    suite.standalone(
+        "capture_has_a_row_for_each_record_of_a_compacted_topic",
+        compaction,
     );
     suite.standalone("capture_merges_manifests_and_sweeps_unused_files", upkeep);
     suite.standalone("capture_includes_the_partitions_of_a_doubling", growing);
@@ -245,24 +246,31 @@ fn rejected() {
     );
 }
 
-/// A directory on a file system of which enough is free for a capture to hold back retention.
-fn directory_with_room() -> TempDir {
-    let has_room = |it: &PathBuf| {
-        let sizes = RealDisk
-            .free_bytes(it)
-            .ok()
-            .zip(RealDisk.total_bytes(it).ok());
-        sizes.is_some_and(|(free, total)| free > total / 5 && free > 1 << 30)
+fn compaction() {
+    let lake = Lake(tempfile::tempdir().unwrap());
+    let broker = lake.broker(&[("log.cleaner.backoff.ms", "100")]);
+    broker.run("topic create table twin -c cleanup.policy=compact -c segment.ms=50 -c min.cleanable.dirty.ratio=0.01");
+    broker.run("capture create c --topic table");
+    let mut written = Vec::new();
+    let mut wait_for_compaction = |topic: &str| {
+        until("the topic is compacted", SETTLED_WITHIN, || {
+            written.push(format!("{:04}", written.len()));
+            for topic in ["table", "twin"] {
+                broker.run(&format!(
+                    "produce {topic} --key k --value {}",
+                    written[written.len() - 1]
+                ));
+            }
+            (broker.values(topic).len() + 5 < written.len()).then_some(())
+        });
+        assert_eq!(lake.column(&broker, "value"), written);
     };
-    let parent = [env::temp_dir(), "/dev/shm".into()]
-        .into_iter()
-        .find(has_room);
-    tempfile::tempdir_in(parent.unwrap_or_else(env::temp_dir)).unwrap()
+    wait_for_compaction("twin");
+    wait_for_compaction("table");
 }
 
 fn retention() {
-    let (lake, data) = (Lake(tempfile::tempdir().unwrap()), directory_with_room());
-    let broker = lake.broker(&[("log.dirs", data.path().to_str().unwrap())]);
+    let (lake, broker) = Lake::start();
     let has_expired = || {
         until("retention deletes the records", SETTLED_WITHIN, || {
             broker.values("in").is_empty().then_some(())
@@ -282,6 +290,8 @@ fn retention() {
     broker.feed("2\n3\n");
     has_expired();
     broker.run("job resume c");
+    broker.expect_job("c", "it has missed records");
+    broker.run("job skip c --yes");
     assert_eq!(lake.column(&broker, "value"), ["1"]);
     broker.expect_job("c", "2 offsets were deleted before they were captured");
     broker.expect_metric("ottla_capture_missed_offsets_total", 2.0);

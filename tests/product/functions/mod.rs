@@ -3,6 +3,7 @@
 mod function_formats;
 mod function_programs;
 mod function_seams;
+mod holds;
 mod job_outputs;
 mod jq_functions;
 mod push;
@@ -16,6 +17,7 @@ pub(crate) fn suite() -> Suite {
     function_formats::add(&mut suite);
     function_seams::add(&mut suite);
     job_outputs::add(&mut suite);
+    holds::add(&mut suite);
     push::add(&mut suite);
     suite
 }

@@ -27,6 +27,7 @@ pub struct JobBoard {
     clock: Mutex<ClusterClock>,
     /// By group and partition.
     pub statuses: Mutex<BTreeMap<(String, i32), PublishedStatus>>,
+    pub holds: super::HoldBoard,
     pub unexpected_offsets: Counter,
     pub push_dead_letters: Counter,
     pub push_expired: Counter,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use ottla_config::HTTP_LISTENER;
+use ottla_job_rules::hold::Room;
 use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::Tenant;
@@ -51,6 +52,21 @@ impl TenantUsage {
     /// Whether the time that requests take has to be measured.
     pub fn limits_request_time(&self) -> bool {
         self.limits_request_time.load(Ordering::Relaxed)
+    }
+
+    /// What is left of the storage limit of each tenant that has one.
+    pub fn storage_rooms(&self, image: &MetadataImage) -> Vec<(Arc<str>, Room)> {
+        let totals = self.totals.lock();
+        let rooms = image.tenants().iter().filter_map(|tenant| {
+            let total_bytes = tenant.limit(TenantLimit::Storage)?.ceiling;
+            let used_bytes = totals.storage_bytes.as_ref()?.get(&*tenant.name)?;
+            let room = Room {
+                left_bytes: total_bytes.saturating_sub(*used_bytes),
+                total_bytes,
+            };
+            Some((Arc::clone(&tenant.name), room))
+        });
+        rooms.collect()
     }
 
     /// Why a topic accepts no records, if one of its owners has reached the storage limit.

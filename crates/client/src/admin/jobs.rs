@@ -149,7 +149,18 @@ impl JobDescription {
             .then_some("its topic has been deleted: create the topic again, or delete the job");
         self.statuses()
             .find_map(|it| it.reason.as_deref())
+            .or(self.missed())
             .or(of_job)
+    }
+
+    /// What the job has missed, if it has stopped because retention or compaction no longer waits for it.
+    pub fn missed(&self) -> Option<&str> {
+        self.statuses().find_map(|it| it.missed.as_deref())
+    }
+
+    /// The size of the records that retention and compaction leave alone for the job.
+    pub fn held_bytes(&self) -> u64 {
+        self.statuses().map(|it| it.held_bytes).sum()
     }
 
     /// Returns `None` if the number is unknown for a partition.

@@ -249,7 +249,10 @@ impl PartitionQueue {
                 ..
             } if batch.stamp.is_some() => Some((batch, Ok(BatchAppendInfo::UNKNOWN))),
             SendResult::Rejected { code, detail } => {
-                batch.last_failure = Some(code.name().to_owned());
+                batch.last_failure = Some(match &detail {
+                    Some(detail) => format!("{detail} ({})", code.name()),
+                    None => code.name().to_owned(),
+                });
                 batch.is_in_doubt |= may_be_appended(code);
                 let expects_gap = self.gap.is_some() || self.must_restart;
                 match action_for(code, batch.stamp.is_some(), is_first, expects_gap) {

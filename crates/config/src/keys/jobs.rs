@@ -83,6 +83,14 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          the operating system are used.",
     ),
     SettingDefinition::new(
+        "ottla.job.hold.ms",
+        SettingType::Long,
+        Some("604800000"),
+        SettingValidator::AtLeast(0),
+        "How long retention and compaction wait for a function, a push subscription or a capture that has not finished the \
+         records that they would remove. The job then stops, and says what it has missed.",
+    ),
+    SettingDefinition::new(
         "ottla.functions.workers.max",
         SettingType::Int,
         Some("8"),

@@ -6,14 +6,12 @@
 //! - `files` turns records into data files, on `threads` of their own, and `upload` stores those.
 //! - `table` loads and changes a table, which is in a `folder` or in a `rest` catalog. `commit` adds a snapshot to it.
 //! - `maintenance` merges small files and removes expired ones, and `sweep` deletes the files that no snapshot needs.
-//! - `hold` makes the retention of the topic wait.
 //! - `shared` has what all captures on a broker share, and `error` has their errors.
 
 mod commit;
 mod error;
 mod files;
 mod folder;
-mod hold;
 mod maintenance;
 mod reading;
 mod rest;
@@ -26,6 +24,5 @@ mod task;
 mod threads;
 mod upload;
 
-pub(crate) use hold::hold_retention;
 pub(crate) use shared::{Captures, check, newest_metadata};
 pub(crate) use task::run;

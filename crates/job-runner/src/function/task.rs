@@ -248,7 +248,7 @@ async fn step(
     Ok(step.is_some_and(|it| finish(job, it, progress)))
 }
 
-/// Retention does not wait for a function.
+/// Someone has trimmed the topic, or has told the function to skip the records that it has missed.
 fn skip_deleted(
     job: &Instance,
     session: &mut FunctionSession,

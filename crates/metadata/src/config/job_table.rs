@@ -11,7 +11,7 @@ use ottla_protocol::extensions::job_definition::{
     PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
+use ottla_protocol::extensions::jobs::{MISSED, PAUSED, SKIP};
 
 use super::group_table::{GroupKey, GroupValueRule};
 use super::{ConfigType, JOB_PRINCIPAL};
@@ -39,8 +39,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
         or a time in milliseconds since 1970."),
     key((CAPTURE_HISTORY, ConfigType::Long, "86400000", GroupValueRule::Within(1000, 1 << 45)), "How long a snapshot of the \
         table can still be read after the next one has replaced it. It must be longer than the longest query."),
-    key((CAPTURE_HOLD, ConfigType::Long, "86400000", GroupValueRule::Within(0, 1 << 45)), "How much longer retention keeps \
-        records that are not captured yet."),
+    key((CAPTURE_HOLD, ConfigType::Long, "604800000", GroupValueRule::Within(0, 1 << 45)), "How long retention and compaction \
+        wait for the capture. If it is not set, the broker setting ottla.job.hold.ms applies."),
     key((CAPTURE_INTERVAL, ConfigType::Long, "300000", GroupValueRule::Within(10, 86_400_000)), "How often new records are \
         committed to the table. The longest interval is one day."),
     key((CAPTURE_PARTITION_BY, ConfigType::String, "day", GroupValueRule::OneOf(&TimePartitioning::NAMES)), "How a new table \
@@ -75,6 +75,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
         that the value has in the source, or else the first message of the schema."),
     text(FUNCTION_WASM, "The SHA-256 hash of the function's WebAssembly module."),
     text(FLUSH, "Any change of this config makes a capture commit at once. ottla capture flush sets it."),
+    key((MISSED, ConfigType::List, "", GroupValueRule::ByType), "Where retention and compaction have stopped waiting for the \
+        job, as a list of PARTITION:OFFSET:CAUSE. The brokers set it, and the job stops until ottla job skip removes it."),
     key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
         Its records keep waiting meanwhile."),
     key((PLACEMENT, ConfigType::List, "", GroupValueRule::ByType), "For each target of the job, TOPIC:COUNT, where COUNT is \

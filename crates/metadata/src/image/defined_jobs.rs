@@ -29,6 +29,13 @@ impl MetadataImage {
         own.filter_map(|it| self.topic(it.configs.get(FORWARD_TO)?.trim()))
     }
 
+    /// The ID and the configs of each group that has any.
+    pub fn configured_groups(&self) -> impl Iterator<Item = (&str, &Arc<Configs>)> {
+        let all = self.configs.iter();
+        all.filter(|it| it.0.kind == ResourceType::Group)
+            .map(|(group, configs)| (group.name.as_str(), configs))
+    }
+
     /// The group ID and the configs of each function and push subscription.
     pub fn defined_jobs(&self) -> impl Iterator<Item = (&str, &Arc<Configs>)> {
         let first = ConfigResourceId {

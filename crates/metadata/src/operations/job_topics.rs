@@ -3,7 +3,7 @@
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{PLACEMENT, dead_letter_topic, job_source};
 use ottla_protocol::extensions::jobs::{
-    FORWARD_DEAD_TO, ID_PREFIX, PAUSED, SKIP, forwarding_group,
+    FORWARD_DEAD_TO, ID_PREFIX, MISSED, PAUSED, SKIP, forwarding_group,
 };
 
 use super::MetadataError;
@@ -81,7 +81,7 @@ pub(super) fn forget_deleted(image: &MetadataImage, topic: &str) -> Vec<Metadata
     };
     let all = own
         .into_iter()
-        .chain(readers.map(|it| (it.0.to_owned(), SKIP)));
+        .chain(readers.flat_map(|it| [SKIP, MISSED].map(|name| (it.0.to_owned(), name))));
     all.filter(is_set)
         .map(|(group, name)| group_config(&group, name, None))
         .collect()

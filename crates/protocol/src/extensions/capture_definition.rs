@@ -19,7 +19,8 @@ pub struct CaptureDefinition {
     pub value_format: Option<PartFormat>,
     pub partition_by: TimePartitioning,
     pub writers: usize,
-    pub hold_ms: i64,
+    /// Without one, the broker's setting applies.
+    pub hold_ms: Option<i64>,
     pub has_catalog: bool,
     pub history_ms: i64,
     pub retention_ms: Option<i64>,
@@ -100,7 +101,7 @@ pub(super) fn parse_capture(configs: &Configs) -> Result<CaptureDefinition, Stri
             .or(has_subject.then_some(PartFormat::Schema)),
         partition_by: partition_by.unwrap_or(TimePartitioning::Day),
         writers: capture_writers(configs),
-        hold_ms: parsed(configs, CAPTURE_HOLD)?.unwrap_or(86_400_000),
+        hold_ms: parsed(configs, CAPTURE_HOLD)?,
         has_catalog,
         history_ms: history_ms.unwrap_or(86_400_000),
         retention_ms,

@@ -9,7 +9,7 @@ use super::capture_definition::parse_capture;
 pub use super::capture_definition::{
     CaptureDefinition, CaptureStart, TimePartitioning, capture_writers,
 };
-use super::jobs::{FORWARD_PREFIX, PAUSED, SKIP};
+use super::jobs::{FORWARD_PREFIX, MISSED, PAUSED, SKIP};
 
 pub(super) type Configs = BTreeMap<String, String>;
 
@@ -367,7 +367,15 @@ pub fn defines_job(name: &str) -> bool {
 }
 
 /// The configs with which commands and the controller operate a job. They are no part of its definition.
-pub const OPERATING_CONFIGS: [&str; 6] = [PAUSED, SKIP, FLUSH, RESTART, PLACEMENT, REDRIVE_TOPIC];
+pub const OPERATING_CONFIGS: [&str; 7] = [
+    PAUSED,
+    SKIP,
+    MISSED,
+    FLUSH,
+    RESTART,
+    PLACEMENT,
+    REDRIVE_TOPIC,
+];
 
 /// The configs that cannot be changed once a job exists.
 pub const FIXED_CONFIGS: [&str; 5] = [

@@ -41,6 +41,8 @@ pub const JOB_CONFIGS: [&str; 8] = [
 pub const PAUSED: &str = "ottla.job.paused";
 /// A list of `partition:offset`.
 pub const SKIP: &str = "ottla.job.skip";
+/// The partitions in which retention and compaction no longer wait for the job. The job stops while it is set.
+pub const MISSED: &str = "ottla.job.missed";
 /// With a partition's number, a read-only config whose value is a [`JobStatus`] as JSON. Each broker describes the
 /// partitions that it leads. The partitions of a redrive topic have the numbers of [`redrive_number`].
 pub const STATUS_PREFIX: &str = "ottla.job.status.";
@@ -72,6 +74,10 @@ pub struct JobStatus {
     /// How many offsets were deleted before a function or a push subscription had read them, since this broker became the
     /// leader.
     pub missed_offsets: u64,
+    /// The size of the records that retention or compaction has left alone for the job.
+    pub held_bytes: u64,
+    /// What it has missed, if it has stopped for that reason. A paused job has this too.
+    pub missed: Option<String>,
     /// What a capture has last seen of its table.
     pub table: Option<TableStatus>,
 }

@@ -15,6 +15,8 @@ pub struct CompactionNeed {
     pub dirty_bytes: u64,
     /// The dirty ratio, the dirty bytes or the age of the oldest uncompacted record exceeds its limit.
     pub is_due: bool,
+    /// The last of these is the case.
+    pub(crate) exceeds_lag: bool,
     /// Offset from which on the log was never compacted.
     pub(crate) first_dirty: Offset,
     /// End offset: later segments are not committed, too young, or active.
@@ -75,6 +77,7 @@ impl CompactionNeed {
             is_due: dirty_ratio > limits.dirty_ratio
                 || dirty_bytes > limits.dirty_bytes
                 || exceeds_lag,
+            exceeds_lag,
             first_dirty,
             end,
             is_by_key: true,

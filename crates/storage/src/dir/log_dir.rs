@@ -233,6 +233,11 @@ impl LogDir {
         &self.shared.memory
     }
 
+    /// The free space below which proposals are rejected.
+    pub fn reserve_bytes(&self) -> u64 {
+        self.shared.reserve_bytes
+    }
+
     /// Whether proposals are rejected for lack of space.
     pub fn is_full(&self) -> bool {
         self.shared.full.load(Ordering::Relaxed) && !self.has_failed()

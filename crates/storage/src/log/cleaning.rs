@@ -101,7 +101,7 @@ struct SegmentGroup {
 
 impl Log {
     /// What compaction could clean below `stable_end`, the offset up to which everything is
-    /// committed and no transaction is open. Blocks.
+    /// committed and no transaction is open, and below the hold. Blocks.
     ///
     /// # Errors
     /// The disk fails.
@@ -110,12 +110,23 @@ impl Log {
         now_ms: i64,
         stable_end: Offset,
     ) -> io::Result<Option<CompactionNeed>> {
+        let stable_end = stable_end.min(self.shared.inner.lock().held_from);
         if self.shared.inner.lock().config.is_waiting
             && let Some(need) = self.need_of_delivered(now_ms, stable_end)?
         {
             return Ok(Some(need));
         }
-        let compacted_to = self.compacted_to()?;
+        self.need_by_key(Offset::ZERO, now_ms, stable_end)
+    }
+
+    /// The need, if the records below `from` were compacted already.
+    pub(super) fn need_by_key(
+        &self,
+        from: Offset,
+        now_ms: i64,
+        stable_end: Offset,
+    ) -> io::Result<Option<CompactionNeed>> {
+        let compacted_to = self.compacted_to()?.max(from);
         let (segments, limits, first_dirty) = {
             let inner = self.shared.inner.lock();
             if !inner.config.compact || inner.closed {

@@ -24,7 +24,7 @@ impl DeliveredRecords {
     }
 
     /// The end of the first segments that have no other records. May read files.
-    pub(super) fn end_of_segments(&self, segments: &[Segment]) -> io::Result<Offset> {
+    fn end_of_segments(&self, segments: &[Segment]) -> io::Result<Offset> {
         let mut end = Offset::NONE;
         for segment in segments
             .iter()
@@ -47,6 +47,23 @@ impl Log {
     pub fn set_delivered(&self, delivered: DeliveredRecords) {
         let mut inner = self.shared.inner.lock();
         inner.delivered = Some(Box::new((delivered, true)));
+    }
+
+    /// Where the first segment begins that may have a pending record. It is [`Offset::MAX`] unless the topic is a waiting
+    /// one. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn undelivered_from(&self) -> io::Result<Offset> {
+        let inner = self.shared.inner.lock();
+        let delivered = match &inner.delivered {
+            _ if !inner.config.is_waiting => return Ok(Offset::MAX),
+            None => return Ok(Offset::NONE),
+            Some(delivered) => delivered.0,
+        };
+        let segments = inner.segments.clone();
+        drop(inner);
+        delivered.end_of_segments(&segments)
     }
 
     /// Compaction is due if it would remove more than `min.cleanable.dirty.ratio` of the records. They are counted once
@@ -92,6 +109,7 @@ impl Log {
                 dirty_ratio,
                 dirty_bytes: (bytes as f64 * dirty_ratio) as u64,
                 is_due: true,
+                exceeds_lag: false,
                 first_dirty: if config.compact {
                     compacted_to.max(start).min(end)
                 } else {

@@ -2,7 +2,7 @@
 //!
 //! In reading order: the types of its API; the handle, with appends; whether there is room for them; the state under the lock;
 //! entries for Raft; reads for clients, and how their batches are located; lookups by
-//! timestamp; segment snapshots and retention; truncation, purge and reset; compaction, and how a
+//! timestamp; segment snapshots, retention and holds; truncation, purge and reset; compaction, and how a
 //! rewritten segment replaces the old ones; opening, crash recovery and recovery points; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion;
 //! moving to another directory; the remote list; the first files of a clone or a restored log; reading
@@ -21,6 +21,7 @@ mod expected_frame;
 mod expected_offsets;
 mod foundation;
 mod handle;
+mod hold;
 mod index_check;
 mod job_aborts;
 mod locate;
@@ -55,8 +56,8 @@ pub use copy::LogCopy;
 pub use delivered::DeliveredRecords;
 pub use foundation::LogFoundation;
 pub use handle::Log;
+pub use hold::{HeldSize, HoldWait, OverdueRecords};
 pub use metadata_segments::SegmentExtent;
-pub use retention::RetentionHold;
 pub use rewrite_segment::{CompactionPause, SegmentRepair};
 pub use segment_check::SegmentCheck;
 pub(crate) use shared::{LogInner, LogShared};

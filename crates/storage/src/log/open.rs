@@ -197,7 +197,7 @@ impl LogInner {
             truncating_to: None,
             writes,
             delivered: None,
-            hold: None,
+            held_from: Offset::MAX,
             key_heads: None,
             closed: false,
         }

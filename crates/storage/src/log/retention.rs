@@ -7,9 +7,10 @@ use std::ops::Range;
 use ottla_protocol::Offset;
 
 use super::handle::Log;
+use super::hold::HeldSize;
 use super::shared::LogInner;
 use crate::segment::{Segment, SegmentView};
-use crate::{REMOTE_SEGMENTS_MAX, Retention, TieringConfig};
+use crate::{REMOTE_SEGMENTS_MAX, RemoteList, Retention, TieringConfig};
 
 /// A local or remote segment.
 struct Extent<'a> {
@@ -21,23 +22,9 @@ struct Extent<'a> {
     newest_ms: i64,
 }
 
-/// Makes retention wait for a capture.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct RetentionHold {
-    /// The records from this offset on are not captured yet.
-    pub from: Offset,
-    /// They are kept this much longer than `retention.ms`, and for at least this long despite `retention.bytes`.
-    pub extra_ms: i64,
-}
-
 impl Log {
-    /// A hold has no effect while less than a tenth of the disk is free.
-    pub fn set_retention_hold(&self, hold: Option<RetentionHold>) {
-        self.shared.inner.lock().hold = hold;
-    }
-
     /// The log start offset required by `retention.ms` and `retention.bytes`, if it is higher than
-    /// the current one. Considers only segments below the high watermark. Blocks.
+    /// the current one. Considers only segments below the high watermark and the hold. Blocks.
     ///
     /// # Errors
     /// The disk fails.
@@ -46,7 +33,13 @@ impl Log {
         now_ms: i64,
         high_watermark: Offset,
     ) -> io::Result<Option<Offset>> {
-        let (segments, list, limits, log_start, delivered) = {
+        let held_from = self.shared.inner.lock().held_from;
+        self.expired_below(now_ms, high_watermark.min(held_from))
+    }
+
+    pub(super) fn expired_below(&self, now_ms: i64, below: Offset) -> io::Result<Option<Offset>> {
+        let deletable_end = below.min(self.undelivered_from()?);
+        let (segments, list, limits, log_start) = {
             let inner = self.shared.inner.lock();
             let limits = Retention {
                 ms: inner.config.retention_ms,
@@ -57,65 +50,28 @@ impl Log {
                 inner.remote.list.clone(),
                 limits,
                 inner.log_start_offset,
-                inner
-                    .config
-                    .is_waiting
-                    .then(|| inner.delivered.as_ref().map(|it| it.0)),
             )
         };
-        let deletable_end = match delivered {
-            None => high_watermark,
-            Some(None) => return Ok(None),
-            Some(Some(delivered)) => delivered.end_of_segments(&segments)?.min(high_watermark),
-        };
-        let remote = list.segments.iter().map(|it| Extent {
-            next_offset: it.next_offset,
-            size_bytes: it.size_bytes,
-            local: None,
-            newest_ms: it.newest_ms,
-        });
-        let local = extents_from(&segments, list.end_offset().unwrap_or(Offset::NONE));
-        let mut extents = Vec::from_iter(remote.chain(local));
+        let mut extents = all_extents(&segments, &list);
         if self.shared.inner.lock().config.retains_from_append {
             date_from_append(&mut extents);
         }
-        let has_room = self
-            .shared
-            .dir
-            .volume
-            .lock()
-            .is_none_or(|it| it.usable_bytes >= it.total_bytes / 10);
-        let hold = self
-            .shared
-            .inner
-            .lock()
-            .hold
-            .filter(|it| has_room && it.extra_ms > 0);
-        let mut target = expired_end(
-            &extents,
-            limits,
-            now_ms,
-            hold.map_or(deletable_end, |it| it.from.min(deletable_end)),
-        )?;
-        if let Some(RetentionHold { extra_ms, .. }) = hold {
-            let overdue = expired_end(
-                &extents,
-                limits,
-                now_ms.saturating_sub(extra_ms),
-                deletable_end,
-            )?;
-            let old = expired_end(
-                &extents,
-                Retention {
-                    ms: Some(extra_ms),
-                    bytes: None,
-                },
-                now_ms,
-                deletable_end,
-            )?;
-            target = target.max(overdue.min(old));
-        }
+        let target = expired_end(&extents, limits, now_ms, deletable_end)?;
         Ok(target.filter(|target| *target > log_start))
+    }
+
+    /// The size of the segments that have records with these offsets.
+    pub fn size_of_segments(&self, offsets: &Range<Offset>) -> HeldSize {
+        let (list, inner) = (self.remote_list(), self.shared.inner.lock());
+        let (mut size, mut start) = (HeldSize::default(), inner.log_start_offset);
+        for extent in all_extents(&inner.segments, &list) {
+            if start.max(offsets.start) < extent.next_offset.min(offsets.end) {
+                size.bytes += extent.size_bytes;
+                size.local_bytes += extent.local.map_or(0, |_| extent.size_bytes);
+            }
+            start = start.max(extent.next_offset);
+        }
+        size
     }
 
     /// The local start required by `local.retention.*`, if it is higher than the current one. Blocks.
@@ -263,6 +219,18 @@ fn open_age_ms_max(config: TieringConfig, remote_segments: usize, lag_ms_max: i6
     // A topic that delays its copies has chosen its own lag.
     let lag_ms = config.copy_lag.is_none().then_some(lag_ms_max);
     local_ms.into_iter().chain(lag_ms).min().unwrap_or(i64::MAX)
+}
+
+/// The segments in the object store, and then those that are only local.
+fn all_extents<'a>(segments: &'a [Segment], list: &RemoteList) -> Vec<Extent<'a>> {
+    let remote = list.segments.iter().map(|it| Extent {
+        next_offset: it.next_offset,
+        size_bytes: it.size_bytes,
+        local: None,
+        newest_ms: it.newest_ms,
+    });
+    let local = extents_from(segments, list.end_offset().unwrap_or(Offset::NONE));
+    remote.chain(local).collect()
 }
 
 /// The segments that end after an offset. One that begins before it has no size: counting bytes twice would delete too much.

@@ -82,7 +82,7 @@ pub(crate) struct LogInner {
     pub(crate) writes: WriteProgress,
     /// Of a waiting topic, with whether the log cleaner has yet to look at it.
     pub(super) delivered: Option<Box<(DeliveredRecords, bool)>>,
-    pub(super) hold: Option<super::RetentionHold>,
+    pub(super) held_from: Offset,
     /// Only on a leader that has looked up keys.
     pub(crate) key_heads: Option<Box<KeyHeads>>,
     /// Closed or deleted: the log accepts nothing any more.

@@ -1,7 +1,7 @@
 //! Retention by time and size, and the rules for rolling segments.
 
 use ottla_protocol::Offset;
-use ottla_storage::{Log, LogConfig, LogIndex, RaftOnly, RetentionHold};
+use ottla_storage::{HoldWait, Log, LogConfig, LogIndex, RaftOnly};
 
 use crate::support::*;
 
@@ -35,31 +35,36 @@ fn delete_records_before(harness: &StorageHarness, log: &Log, offset: i64) {
 }
 
 #[test]
-fn a_hold_delays_retention_unless_the_disk_is_nearly_full() {
+fn retention_stays_behind_a_hold_and_remembers_since_when() {
     let harness = StorageHarness::new(1);
     let log = harness.log(&LogConfig {
         retention_ms: Some(HOUR),
         segment_ms: HOUR / 2,
         ..LogConfig::default()
     });
-    (0..2).for_each(|n| append_at(&log, NOW + n * HOUR, 10));
+    (0..3).for_each(|n| append_at(&log, NOW + n * HOUR, 10));
     commit(&harness, &log);
-    log.set_retention_hold(Some(RetentionHold {
-        from: Offset(1),
-        extra_ms: 24 * HOUR,
-    }));
-    let target = |hours: i64, free_percent: u64| {
-        let capacity = harness.disk.used_bytes() * 100 / (100 - free_percent);
-        harness
-            .disk
-            .set_faults(|it| it.capacity_bytes = Some(capacity));
-        harness.dir.maintain().unwrap();
-        log.retention_target(NOW + hours * HOUR, Offset(2)).unwrap()
+    log.set_hold(Offset(1));
+    let late = NOW + 1000 * HOUR;
+    assert_eq!(
+        log.retention_target(late, Offset(3)).unwrap(),
+        Some(Offset(1))
+    );
+    let wait = |from, hours: i64| {
+        let now_ms = NOW + hours * HOUR + 1;
+        let overdue = log
+            .overdue_records(Offset(from), now_ms, Offset(3))
+            .unwrap();
+        let wait = log.note_hold_wait(overdue.map(|it| it.offsets).as_ref(), now_ms);
+        wait.unwrap()
+            .map(|HoldWait { since_ms, below }| ((since_ms - NOW) / HOUR, below.0))
     };
-    assert_eq!(target(26, 20), Some(Offset(1)));
-    assert_eq!(target(27, 20), Some(Offset(2)));
-    assert_eq!(target(3, 5), Some(Offset(2)));
-    assert_eq!(target(3, 20), Some(Offset(1)));
+    assert_eq!(wait(1, 1), None);
+    assert_eq!([wait(1, 2), wait(1, 9)], [Some((2, 2)); 2]);
+    assert_eq!(wait(2, 10), Some((10, 3)));
+    assert_eq!([wait(3, 11), wait(2, 12)], [None, Some((12, 3))]);
+    let one = log.size_of_segments(&(Offset(1)..Offset(2))).local_bytes;
+    assert!(0 < one && one < log.size_of_segments(&(Offset(1)..Offset(3))).local_bytes);
 }
 
 #[test]

@@ -104,7 +104,7 @@ struct CaptureOptions {
     #[arg(long, value_name = "COUNT")]
     writers: Option<u32>,
 
-    /// How much longer retention keeps records that are not captured yet [default: 24h]
+    /// How long retention and compaction wait for the capture [default: the broker setting ottla.job.hold.ms, 7d]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     hold: Option<Duration>,
 

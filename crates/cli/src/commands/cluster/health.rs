@@ -39,8 +39,7 @@ impl ClusterHealthArgs {
                         self.survey
                             .ask(crate::commands::job::stopped_jobs(&client))
                             .await
-                            .ok()
-                            .flatten(),
+                            .unwrap_or_default(),
                     );
                 }
                 (checks::summary(&survey), found)

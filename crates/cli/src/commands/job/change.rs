@@ -9,7 +9,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, RESTART};
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, SKIP, parse_partition_offset};
+use ottla_protocol::extensions::jobs::{JobState, MISSED, SKIP, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 
 use super::run::JobArgs;
@@ -24,9 +24,9 @@ use crate::topic_configs::alteration;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Drop a record that has failed or that the job's target rejects, so that the job can continue
+/// Let a job continue without a record that has failed or is rejected, or without the records that it has missed
 ///
-/// To keep such records instead, give the job a dead-letter topic: use `ottla function update --dead-letters`, or set
+/// To keep failed records instead, give the job a dead-letter topic: use `ottla function update --dead-letters`, or set
 /// ottla.forward.dead.to on a topic that forwards records.
 #[derive(Args, Debug)]
 #[command(after_help = "\
@@ -192,6 +192,9 @@ async fn wait_for(
 impl SkipRecordArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (client, job) = self.job.find().await?;
+        if job.missed().is_some() && self.records.is_empty() {
+            return skip_missed(&client, job, &self.confirm).await;
+        }
         let rejected = (0..)
             .zip(&job.partitions)
             .filter_map(|(number, it)| Some((number, it.status.rejected_offset?)));
@@ -243,6 +246,25 @@ impl SkipRecordArgs {
         message!("skipped {what}");
         Ok(())
     }
+}
+
+async fn skip_missed(
+    client: &Client,
+    job: JobDescription,
+    confirm: &ConfirmArgs,
+) -> Result<(), CommandError> {
+    let (name, group) = (job.job.name.clone(), ConfigResource::Group(job.job.group()));
+    let what = format!("job {name} without the records that it has missed");
+    confirm.ask_on_cluster(client, &format!("continue {what}"))?;
+    let change = [alteration(MISSED, None)];
+    client.admin().alter_configs(&group, &change, false).await?;
+    let missed = job.missed().map(str::to_owned);
+    let job = wait_for(client, job, "continued", |_, it| it.status.missed != missed).await?;
+    match job.state() {
+        JobState::Paused => message!("`ottla job resume {name}` will continue {what}"),
+        _ => message!("continued {what}"),
+    }
+    Ok(())
 }
 
 impl DeleteJobArgs {

@@ -16,7 +16,7 @@ use crate::failure::CommandError;
 use crate::findings::{CheckFinding, FindingSeverity};
 use crate::outcomes::report_each;
 use crate::output::Output;
-use crate::quantities::counted;
+use crate::quantities::{counted, format_bytes};
 use crate::timestamps::describe_timestamp;
 
 const JOBS_IN_FLIGHT_MAX: usize = 16;
@@ -105,10 +105,20 @@ impl DescribeJobArgs {
                 format!("{missed} offsets were deleted before the job had read them"),
             )
         });
+        let held = Some(job.held_bytes()).filter(|it| *it > 0).map(|it| {
+            (
+                "held",
+                format!(
+                    "retention and compaction keep {} for the job",
+                    format_bytes(it as f64)
+                ),
+            )
+        });
         let redrives = job.job.redrive_topic.clone().map(|it| ("redrives", it));
         for (label, value) in facts
             .into_iter()
             .chain(redrives)
+            .chain(held)
             .chain(missed)
             .chain(of_table)
             .chain(configs)
@@ -141,7 +151,7 @@ impl DescribeJobArgs {
             &Vec::from_iter(rows),
         )?;
         let mut reasons = Vec::from_iter(job.statuses().filter_map(|it| it.reason.as_deref()));
-        reasons.extend(job.reason().filter(|_| job.partitions.is_empty()));
+        reasons.extend(job.reason().filter(|_| reasons.is_empty()));
         reasons.dedup();
         for reason in reasons {
             output.line(&format!("waiting: {}", escaped(reason)))?;
@@ -182,15 +192,21 @@ pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
     }
 }
 
-/// The jobs that are waiting or paused, as a note for `ottla cluster health`.
-pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>, ClientError> {
+/// The jobs that have missed records, or that are waiting or paused, for `ottla cluster health`.
+pub(crate) async fn stopped_jobs(client: &Client) -> Result<Vec<CheckFinding>, ClientError> {
     let jobs = describe_all(client, None).await?.into_iter().flatten();
-    let stopped = jobs.filter(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
-    let names = Vec::from_iter(stopped.map(|it| it.job.name.clone()));
+    let (missing, mut others): (Vec<_>, Vec<_>) = jobs.partition(|it| it.missed().is_some());
+    others.retain(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
+    let names = |jobs: Vec<JobDescription>| jobs.into_iter().map(|it| it.job.name).collect();
+    let missed = FindingSeverity::Warning.finding(
+        "jobs-missed",
+        "these jobs have stopped, because retention or compaction could not wait for them any longer",
+        "run `ottla job describe JOB` to see what is missing, and `ottla job skip JOB` to continue",
+    );
     let reason = "these jobs are not delivering their records";
-    Ok(FindingSeverity::Note
-        .finding("jobs", reason, "run `ottla job list` to see why")
-        .about(names))
+    let stopped = FindingSeverity::Note.finding("jobs", reason, "run `ottla job list` to see why");
+    let found = [missed.about(names(missing)), stopped.about(names(others))];
+    Ok(found.into_iter().flatten().collect())
 }
 
 async fn describe_all(
@@ -255,7 +271,7 @@ fn to_json(job: &JobDescription) -> Value {
         json!({
             "partition": number, "leader": it.leader.map(|it| it.0), "state": status.state, "reason": status.reason,
             "rejected_offset": status.rejected_offset, "pending_records": status.pending_records, "next_due_ms": status.next_due_ms,
-            "missed_offsets": status.missed_offsets,
+            "missed_offsets": status.missed_offsets, "missed": status.missed, "held_bytes": status.held_bytes,
         })
     });
     json!({

@@ -16,6 +16,19 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     )
     .by(&["job_name"]),
     gauge("ottla_job_late_seconds", "How long the oldest due record of a job has been waiting on this broker.").by(&["job_name"]),
+    gauge("ottla_job_missed", "1 if a job has stopped because retention or compaction no longer waits for it, and otherwise 0.").by(&["job_name"]),
+    gauge(
+        "ottla_hold_bytes",
+        "The size of the segments that retention and compaction leave alone for a group, in the partitions that this broker \
+         leads, by kind: backlog or redrive_backlog (only what they would have removed), dead_letters or delayed.",
+    )
+    .by(&["group", "kind"]),
+    gauge(
+        "ottla_hold_rejecting",
+        "1 for each topic that rejects records on this broker, because its pending delayed records or open dead letters would \
+         fill a disk or a tenant's storage.",
+    )
+    .by(&["topic"]),
     counter(
         "ottla_job_records_total",
         "Due records, by outcome: forwarded, dead_letter, canceled (by a newer record with the same key) or skipped.",
