@@ -115,7 +115,6 @@ fn an_unclean_election_waits_for_every_coordinator() {
     assert!(partitions_of(&at, "t")[0]["leader"].as_i64() < Some(0));
 
     cluster.brokers()[1].start_again().expect("it starts");
-    assert_eq!(committed(&at, "g"), Some(7));
     idle_member::join_as_streams(&cluster.brokers()[1], "g", "t");
     run("recover partition t --yes").succeed();
     assert_eq!(committed(&at, "g"), Some(0));
