@@ -1,5 +1,7 @@
 //! Push subscriptions. The example `webhooks` verifies signatures with a third-party library, and has an outage.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -27,6 +29,7 @@ pub(crate) fn add(suite: &mut Suite) {
         "push_reports_records_that_retention_has_deleted",
         missed_records,
     );
+    suite.standalone("push_stops_making_dead_letters_after_a_hundred", streak);
     suite.standalone("push_goes_only_to_allowed_urls", destinations);
     suite.standalone(
         "push_keeps_its_lock_while_the_endpoint_is_slow",
@@ -182,6 +185,39 @@ fn responses() {
         (&last.headers["webhook-id"], "2")
     );
     broker.expect_metric(r#"ottla_push_records_total{outcome="dead_letter"}"#, 2.0);
+}
+
+fn streak() {
+    let is_repaired = Arc::new(AtomicBool::new(false));
+    let accepts = Arc::clone(&is_repaired);
+    let endpoint = TestEndpoint::start(move |_, _| {
+        status(if accepts.load(Ordering::Relaxed) {
+            "200 OK"
+        } else {
+            "400 No"
+        })
+    });
+    let (broker, _) = subscribed(&endpoint, "--value json");
+    let expect_halt = |letters: usize, reason: &str| {
+        let count = || broker.values("dlq.p").len();
+        until("the dead letters arrive", SETTLED_WITHIN, || {
+            (count() >= letters).then_some(())
+        });
+        assert_eq!(count(), letters);
+        broker.expect_job("p", "100 records in a row were rejected");
+        broker.expect_job("p", reason);
+        assert_eq!(count(), letters);
+    };
+    broker.feed(&String::from_iter((0..500).map(|it| format!("{it}\n"))));
+    expect_halt(100, "HTTP status 400");
+    broker.run("job resume p");
+    expect_halt(200, "HTTP status 400");
+    is_repaired.store(true, Ordering::Relaxed);
+    broker.run("job resume p");
+    broker.wait_until_idle("p");
+    broker.expect_metric(r#"ottla_push_requests_total{outcome="accepted"}"#, 300.0);
+    broker.feed(&"not JSON\n".repeat(150));
+    expect_halt(300, "JSON");
 }
 
 fn bad_records() {

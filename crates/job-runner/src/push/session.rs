@@ -1,6 +1,7 @@
 //! One share session with this broker. One loop acquires and acknowledges records, while another runs the requests.
 //!
-//! When a session ends, the records that it still holds are delivered again without losing an attempt.
+//! When a session ends, the records that it still holds are delivered again without losing an attempt. That includes a record
+//! that is rejected after too many others in a row, with which the subscription halts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -13,6 +14,7 @@ use futures::stream::FuturesUnordered;
 use ottla_broker_state::share::ShareManager;
 use ottla_client::consumer::{AcknowledgeType, AcquiredPartition, ShareConsumer};
 use ottla_client::{Client, IfMissing};
+use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
 use ottla_job_rules::function::frames::shortened;
 use ottla_job_rules::push::request::PushOutcome;
 use ottla_job_rules::push::window::{HeldKey, PushVerdict, PushWindow};
@@ -49,6 +51,17 @@ pub(super) struct PushState {
     window: Mutex<PushWindow<Arc<PushRequest>>>,
     /// Since the last success: the last failure and its time.
     failure: Mutex<(Failing, Option<(String, Instant)>)>,
+    pub(super) rejections: Mutex<Rejections>,
+}
+
+/// The records that have become dead letters at once, since the job was last changed.
+#[derive(Default)]
+pub(super) struct Rejections {
+    /// Requests are prepared long before they are sent, so the records that give none have a streak of their own.
+    unprepared: FailureStreak,
+    by_endpoint: FailureStreak,
+    /// Why the record after a full streak was rejected. It can quote the record.
+    pub(super) halted_by: Option<String>,
 }
 
 pub(super) struct PushSession<'a> {
@@ -74,6 +87,7 @@ impl PushState {
             begun: Instant::now(),
             window: Mutex::default(),
             failure: Mutex::default(),
+            rejections: Mutex::default(),
         }
     }
 
@@ -282,6 +296,9 @@ impl<'a> PushSession<'a> {
         let prepared = preparing.await?;
         let count = prepared.len();
         for (key, attempt, request) in prepared {
+            if request.is_ok() {
+                self.state.rejections.lock().unprepared.end();
+            }
             match request {
                 Ok(Some(request)) => {
                     let bytes = size_bytes(&request);
@@ -294,7 +311,7 @@ impl<'a> PushSession<'a> {
                 }
                 Err(reason) => {
                     runner.metrics.push_requests[1].increment();
-                    self.answer(key, PushVerdict::Reject, shortened(&reason));
+                    self.reject(key, shortened(&reason), |it| &mut it.unprepared);
                 }
             }
         }
@@ -358,10 +375,33 @@ impl<'a> PushSession<'a> {
             failure.1 = Some((reason.clone(), Instant::now()));
         }
         drop(failure);
+        if outcome == PushOutcome::Accepted {
+            state.rejections.lock().by_endpoint.end();
+        }
         for (key, verdict) in leaving {
-            self.answer(key, verdict, reason.clone());
+            if verdict == PushVerdict::Reject {
+                self.reject(key, reason.clone(), |it| &mut it.by_endpoint);
+            } else {
+                self.answer(key, verdict, reason.clone());
+            }
         }
         self.wake_exchange.notify_one();
+    }
+
+    /// Makes the record a dead letter, or halts the subscription if this streak is full.
+    fn reject(
+        &self,
+        key: HeldKey,
+        reason: String,
+        streak: fn(&mut Rejections) -> &mut FailureStreak,
+    ) {
+        let action = streak(&mut self.state.rejections.lock()).fail(false, true);
+        if action == FailureAction::DeadLetter {
+            self.answer(key, PushVerdict::Reject, reason);
+        } else {
+            self.state.rejections.lock().halted_by.get_or_insert(reason);
+            self.stop();
+        }
     }
 
     /// Whether so many records wait for earlier records of their keys that the partition delivers no new ones.

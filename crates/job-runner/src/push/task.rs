@@ -10,6 +10,7 @@ use std::time::Duration;
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::TopicPartition;
 use ottla_client::consumer::ShareConsumer;
+use ottla_job_rules::function::failures::DEAD_LETTERS_IN_A_ROW_MAX;
 use ottla_metadata::image::Configs;
 use ottla_protocol::extensions::job_definition::{
     JobDefinition, PUSH_TOPIC, PartFormat, dead_letter_topic,
@@ -20,7 +21,7 @@ use ottla_replication::Partition;
 use tokio::time::{sleep, timeout};
 
 use super::prepare::RequestRules;
-use super::session::{PushSession, PushState};
+use super::session::{PushSession, PushState, Rejections};
 use super::target::PushTarget;
 use crate::defined::{DefinedSettings, job_input};
 use crate::failure::JobError;
@@ -174,7 +175,7 @@ impl PushTask {
                 partitions.push(partition);
             }
         }
-        let work = self.target(&settings).await;
+        let work = self.target(state, &settings).await;
         let of_session = self.error.clone().filter(|_| self.failing.is_lasting());
         let reason = work
             .as_ref()
@@ -197,6 +198,7 @@ impl PushTask {
             // It counts as paused only when it has left its group.
             let status = JobStatus {
                 reason: reason.clone(),
+                detail: state.rejections.lock().halted_by.clone(),
                 principal: settings.principal.clone(),
                 ..JobStatus::default()
             };
@@ -224,8 +226,10 @@ impl PushTask {
         }
     }
 
+    /// Any change of the configs, such as a pause, ends a streak of rejections.
     async fn target(
         &mut self,
+        state: &PushState,
         settings: &DefinedSettings,
     ) -> Result<(JobPrincipal, Arc<PushTarget>), String> {
         let (principal, JobDefinition::Push(definition)) = settings.work.clone()? else {
@@ -237,9 +241,18 @@ impl PushTask {
             .filter(|it| Arc::ptr_eq(&it.0, &settings.configs))
         {
             Some((_, target)) => target,
-            None => Arc::new(PushTarget::open(&self.runner, &definition, &settings.configs).await?),
+            None => {
+                *state.rejections.lock() = Rejections::default();
+                Arc::new(PushTarget::open(&self.runner, &definition, &settings.configs).await?)
+            }
         };
         self.opened = Some((Arc::clone(&settings.configs), Arc::clone(&target)));
+        if state.rejections.lock().halted_by.is_some() {
+            return Err(format!(
+                "{DEAD_LETTERS_IN_A_ROW_MAX} records in a row were rejected and became dead letters: correct the endpoint or \
+                 the subscription, and continue with `ottla job resume`"
+            ));
+        }
         Ok((principal, target))
     }
 }

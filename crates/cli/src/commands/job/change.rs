@@ -59,7 +59,7 @@ pub(crate) struct DeleteJobArgs {
     confirm: ConfirmArgs,
 }
 
-/// Continue after a pause or a restore, or make a function try a failed record again
+/// Continue after a pause or a restore, or make a function or a push subscription try a failed record again
 #[derive(Args, Debug)]
 pub(crate) struct ResumeJobArgs {
     #[command(flatten)]
@@ -126,8 +126,15 @@ pub(super) async fn resume(
             .await?;
     }
     let (client, mut job) = job.find().await?;
-    // Any change of its configs makes a function try again, and ends a streak of dead letters.
-    if job.job.kind == JobKind::Function && job.statuses().any(|it| it.rejected_offset.is_some()) {
+    // Any change of its configs makes a function or a push subscription try again, and ends a streak of dead letters.
+    let is_held_up = match job.job.kind {
+        JobKind::Function => job.statuses().any(|it| it.rejected_offset.is_some()),
+        JobKind::Push => job
+            .statuses()
+            .any(|it| it.state == JobState::Waiting && !it.stands_by()),
+        JobKind::Forward | JobKind::Capture => false,
+    };
+    if is_held_up {
         job = stop(&client, job).await?;
     }
     client
