@@ -13,10 +13,11 @@ use ottla_config::AuthorizerSettings;
 use ottla_metadata::acl::{
     AclEntry, CLUSTER_NAME, EVERYBODY, Operation, ResourceType, Rights, Subject, roles_of,
 };
-use ottla_metadata::image::AclsById;
+use ottla_metadata::image::{AclsById, MetadataImage};
 use ottla_metadata::operations::is_founding_acl;
 use ottla_metadata::tenant::{Tenant, TenantScope, Tenants};
 use ottla_network::server::ClientPeer;
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_security::principal::Principal;
 
 use crate::authorizer::AclVerdict;
@@ -78,12 +79,21 @@ impl AclAuthorizer {
         name: &str,
     ) -> bool {
         self.is_super_user(&peer.principal) || {
-            let client = self.client(peer);
-            client.rights.allows(operation, resource_type, name)
-                || client
-                    .closed
-                    .as_ref()
-                    .is_some_and(|all| !all.allows(operation, resource_type, name))
+            let image = self.metadata_cache.current();
+            let client = self.client_in(&image, peer);
+            let allows = |name: &str| {
+                client.rights.allows(operation, resource_type, name)
+                    || client
+                        .closed
+                        .as_ref()
+                        .is_some_and(|all| !all.allows(operation, resource_type, name))
+            };
+            // Records that a link has set aside stay subject to the ACLs of the topic that they came from.
+            let original = || {
+                let topic = (resource_type == ResourceType::Topic).then(|| image.topic(name));
+                topic.flatten()?.configs.get(SET_ASIDE)
+            };
+            allows(name) && original().is_none_or(|it| allows(it.trim()))
         }
     }
 
@@ -129,7 +139,10 @@ impl AclAuthorizer {
     }
 
     pub(crate) fn client(&self, peer: &ClientPeer) -> Arc<ClientRights> {
-        let image = self.metadata_cache.current();
+        self.client_in(&self.metadata_cache.current(), peer)
+    }
+
+    fn client_in(&self, image: &MetadataImage, peer: &ClientPeer) -> Arc<ClientRights> {
         let (acls, tenants) = (image.acls_by_id(), image.tenants());
         let client = (peer.address.ip(), peer.groups.current());
         let compiled = self.compiled.load();

@@ -168,6 +168,15 @@ impl Authorizer {
             .unwrap_or_default()
     }
 
+    /// Whether no ACL restricts the client. That is so for everybody if there is no authorizer, or if it is only tried out.
+    pub(crate) fn is_unrestricted(&self, principal: &Principal) -> bool {
+        match &self.0 {
+            Rules::Disabled => true,
+            Rules::Denying(_) => false,
+            Rules::Acls(acls) => acls.is_trial() || acls.is_super_user(principal),
+        }
+    }
+
     pub(crate) fn is_super_user_name(&self, user: &str) -> bool {
         self.acls()
             .is_some_and(|it| it.is_super_user(&Principal::user(user)))

@@ -173,7 +173,7 @@ fn principal_of(configs: &Configs) -> Result<JobPrincipal, String> {
     let principal = configs
         .get(JOB_PRINCIPAL)
         .and_then(|it| JobPrincipal::decode(it));
-    principal.ok_or_else(|| "the job has no principal: update it".to_owned())
+    principal.ok_or_else(|| "the job has no user: run `ottla job transfer`".to_owned())
 }
 
 /// Checks the next configs of a job before they are stored. A paused job need not be able to run yet, because a restore

@@ -40,7 +40,7 @@ impl JobSettings {
         let (topic, forwarding) = (image.topic_by_id(topic_id)?, settings.forwarding()?);
         let (group, principal) = (
             forwarding_group(&topic.name),
-            JobPrincipal::decode(&forwarding.principal),
+            JobPrincipal::of_topic(&forwarding.principal, &topic.configs),
         );
         let name = principal.as_ref().map(|it| it.peer().principal.to_string());
         let work = checked(broker, topic, forwarding, principal).and_then(|principal| {
@@ -99,7 +99,7 @@ fn checked(
     principal: Option<JobPrincipal>,
 ) -> Result<JobPrincipal, String> {
     check_transactions(broker)?;
-    let principal = principal.ok_or("the job has no principal: set ottla.forward.to again")?;
+    let principal = principal.ok_or("the job has no user: run `ottla job transfer`")?;
     let targets = [&forwarding.to]
         .into_iter()
         .chain(&forwarding.dead_to)

@@ -7,3 +7,4 @@ pub(crate) mod link_site;
 pub(crate) mod records;
 pub(crate) mod run;
 pub(crate) mod tiered_topic;
+pub(crate) mod user_site;

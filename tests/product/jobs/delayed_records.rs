@@ -148,7 +148,7 @@ fn bad_input() {
         ),
         (
             "config alter topic later --set ottla.job.principal=root",
-            "cannot be set",
+            "a principal such as User:ann",
         ),
         (
             "produce later --value x -H ottla-delay-ms=soon",

@@ -3,6 +3,7 @@
 mod delayed_records;
 mod job_backups;
 mod retries;
+mod users;
 
 use ottla_tests::Suite;
 
@@ -11,5 +12,6 @@ pub(crate) fn suite() -> Suite {
     delayed_records::add(&mut suite);
     retries::add(&mut suite);
     job_backups::add(&mut suite);
+    users::add(&mut suite);
     suite
 }

@@ -5,6 +5,8 @@
 mod link_differences;
 mod link_failovers;
 mod link_faults;
+mod link_permissions;
+mod link_schemas;
 mod link_seams;
 mod links;
 
@@ -17,5 +19,7 @@ pub(crate) fn suite() -> Suite {
     link_failovers::add(&mut suite);
     link_differences::add(&mut suite);
     link_seams::add(&mut suite);
+    link_permissions::add(&mut suite);
+    link_schemas::add(&mut suite);
     suite
 }

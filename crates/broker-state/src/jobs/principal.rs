@@ -1,19 +1,15 @@
-//! A job has the permissions of whoever has last changed what it reads, runs or writes, and the sole use of its group and transactional IDs.
+//! A job has the permissions of its user, and the sole use of its group and transactional IDs.
 
 use std::net::IpAddr;
 
-use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets, is_true};
+use ottla_metadata::config::{MirrorConfig, forwarding_targets, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
-use ottla_metadata::operations::{
-    MetadataError, check_brokers_run_functions, check_brokers_run_jobs,
-};
 use ottla_network::http_port::http_peer;
 use ottla_network::server::ClientPeer;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     FUNCTION_WASM, MODULES_TOPIC, PUSH_SECRET, job_source, job_targets,
 };
-use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, NO_USER, PAUSED, forwarded_topic};
 use ottla_security::principal::Principal;
 use ottla_security::webhooks::fingerprint_of_secret;
 use serde::{Deserialize, Serialize};
@@ -21,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::authorizer::{AclResource, Operation};
 use crate::context::{BrokerContext, RequestContext};
 
-/// It is stored as JSON in the config [`JOB_PRINCIPAL`]. The groups of an access token expire, so they do not count.
+/// It is stored as JSON in the config [`JOB_PRINCIPAL`](ottla_metadata::config::JOB_PRINCIPAL). The groups of an access token expire, so they do not count.
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct JobPrincipal {
     kind: String,
@@ -30,6 +26,9 @@ pub struct JobPrincipal {
     host: IpAddr,
     /// The user had a password in the metadata, so its deletion can be noticed.
     is_stored: bool,
+    /// The local administrator is really the job's user, and does not merely stand for a link.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_chosen: bool,
 }
 
 impl JobPrincipal {
@@ -41,7 +40,64 @@ impl JobPrincipal {
             name,
             host: [127, 0, 0, 1].into(),
             is_stored: false,
+            is_chosen: false,
         }
+    }
+
+    /// For a job whose user is unknown.
+    pub fn nobody() -> JobPrincipal {
+        let (kind, name) = NO_USER.split_once(':').expect("it is a principal");
+        JobPrincipal {
+            kind: kind.to_owned(),
+            name: name.to_owned(),
+            ..JobPrincipal::administrator()
+        }
+    }
+
+    pub(super) fn new(image: &MetadataImage, user: Principal, host: IpAddr) -> JobPrincipal {
+        let Principal { kind, name } = user;
+        JobPrincipal {
+            is_stored: kind == "User" && image.scram_user(&name).is_some(),
+            kind,
+            name,
+            host,
+            is_chosen: false,
+        }
+    }
+
+    /// Like [`JobPrincipal::decode`], for the job of a topic with these configs. The links of release 0.3.0 have stored the local
+    /// administrator in place of the user that such a job had in their source.
+    pub fn of_topic(text: &str, configs: &Configs) -> Option<JobPrincipal> {
+        let stored = JobPrincipal::decode(text)?;
+        let is_lost = stored.is_same_user(&JobPrincipal::administrator())
+            && !stored.is_chosen
+            && MirrorConfig::of(configs).is_some();
+        Some(if is_lost {
+            JobPrincipal::nobody()
+        } else {
+            stored
+        })
+    }
+
+    pub fn encode(&self) -> String {
+        let stored = JobPrincipal {
+            is_chosen: self.is_same_user(&JobPrincipal::administrator()),
+            ..self.clone()
+        };
+        serde_json::to_string(&stored).expect("it has only text")
+    }
+
+    pub(super) fn is_same_user(&self, other: &JobPrincipal) -> bool {
+        (&self.kind, &self.name) == (&other.kind, &other.name)
+    }
+
+    /// Whether a job of this user waits for a real one.
+    pub fn is_missing(&self, broker: &BrokerContext) -> bool {
+        self.is_same_user(&JobPrincipal::nobody())
+            && !broker
+                .security
+                .authorizer
+                .is_unrestricted(&self.peer().principal)
     }
 
     pub fn decode(text: &str) -> Option<JobPrincipal> {
@@ -79,9 +135,14 @@ impl JobPrincipal {
     ) -> Option<String> {
         let (peer, image) = (self.peer(), broker.metadata_cache.current());
         let user = &peer.principal;
-        if self.is_stored && image.scram_user(&self.name).is_none() {
+        if self.is_missing(broker) {
+            return Some(
+                "the job has no user, because the backup or link that it came from did not name one: give it one with `ottla job transfer`"
+                    .to_owned(),
+            );
+        } else if self.is_stored && image.scram_user(&self.name).is_none() {
             return Some(format!(
-                "the user {user} has been deleted: as another user, update the job or set its target again"
+                "the user {user} has been deleted, or was never created in this cluster: create the user, or run `ottla job transfer`"
             ));
         }
         if let Some(tenant) = broker
@@ -112,101 +173,6 @@ impl JobPrincipal {
 }
 
 impl RequestContext<'_> {
-    /// Checks a client's request to give a topic these configs. If it `sets_targets`, the client becomes the principal of
-    /// the topic's job, and the result is the value for [`JOB_PRINCIPAL`].
-    ///
-    /// # Errors
-    /// The client lacks a permission that the job needs, or a broker is too old.
-    pub fn claim_job(
-        &self,
-        topic: &str,
-        next: &Configs,
-        sets_targets: bool,
-    ) -> Result<Option<String>, MetadataError> {
-        let image = self.metadata_image();
-        // An older controller would only report an unknown config.
-        check_brokers_run_jobs(&image, next)?;
-        if !sets_targets || forwarding_targets(next).next().is_none() {
-            return Ok(None);
-        }
-        self.claim(&[topic], &Vec::from_iter(forwarding_targets(next)))
-            .map(Some)
-    }
-
-    /// Makes the client the principal of the function or push subscription with these configs. Returns the value for
-    /// [`JOB_PRINCIPAL`].
-    ///
-    /// # Errors
-    /// The client lacks a permission that the job needs, or a broker is too old.
-    pub fn claim_defined_job(&self, next: &Configs) -> Result<String, MetadataError> {
-        let Some(source) = job_source(next) else {
-            return self.claim(&[], &[]);
-        };
-        check_brokers_run_functions(&self.metadata_image())?;
-        let sources = Vec::from_iter(
-            [source]
-                .into_iter()
-                .chain(next.contains_key(FUNCTION_WASM).then_some(MODULES_TOPIC)),
-        );
-        self.claim(&sources, &Vec::from_iter(job_targets(next)))
-    }
-
-    fn claim(&self, sources: &[&str], targets: &[&str]) -> Result<String, MetadataError> {
-        let (Principal { kind, name }, host) =
-            (self.peer.principal.clone(), self.peer.address.ip());
-        let principal = JobPrincipal {
-            is_stored: kind == "User" && self.metadata_image().scram_user(&name).is_some(),
-            kind,
-            name,
-            host,
-        };
-        let may_all = |operation, topics: &[&str]| {
-            topics
-                .iter()
-                .all(|it| self.is_authorized(operation, AclResource::Topic(it)))
-        };
-        let is_allowed = may_all(Operation::Read, sources) && may_all(Operation::Write, targets);
-        match principal.obstacle(
-            self.broker,
-            sources.iter().copied(),
-            targets.iter().copied(),
-        ) {
-            None => Ok(serde_json::to_string(&principal).expect("it has only text")),
-            Some(missing) => {
-                let note = if is_allowed {
-                    ", and the groups of an access token do not count for a job"
-                } else {
-                    ""
-                };
-                let text = format!(
-                    "a job runs with the permissions of whoever configures it, but {missing}{note}"
-                );
-                Err(MetadataError::new(
-                    ErrorCode::TopicAuthorizationFailed,
-                    text,
-                ))
-            }
-        }
-    }
-
-    /// # Errors
-    /// A client has named a config that only brokers set.
-    pub fn check_config_names<'k>(
-        &self,
-        mut names: impl Iterator<Item = &'k String>,
-    ) -> Result<(), MetadataError> {
-        if let Some(name) = names.find(|it| BROKER_JOB_CONFIGS.contains(&it.as_str())) {
-            let why = if name == JOB_PRINCIPAL {
-                "a job has the permissions of whoever configures it"
-            } else {
-                "it is read-only"
-            };
-            let text = format!("{name} cannot be set: {why}");
-            return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
-        }
-        Ok(())
-    }
-
     /// Whether the client may use an ID of a job, or `None` if the ACLs decide.
     fn may_use_job_id(
         &self,

@@ -11,7 +11,7 @@ pub fn subject_of(registry: &RegistryState, topic: &str, part: RecordPart) -> Su
     registry.resolve_alias(SubjectName::parse(&name, DEFAULT_CONTEXT))
 }
 
-/// A schema that the caller may not read looks as if it did not exist.
+/// A schema looks as if it did not exist if the caller may not read it, or if the records of a mirror mean another one by its ID.
 pub fn readable_schema_key(
     rights: SubjectRights<'_>,
     registry: &RegistryState,
@@ -22,7 +22,9 @@ pub fn readable_schema_key(
     let may_read = |key: &SchemaKey| rights.may_read_schema(registry, key);
     match name {
         SchemaName::Id(id) => {
-            Some(key_of_id(registry, &subject_of(registry, topic, part), id)).filter(may_read)
+            let key = key_of_id(registry, &subject_of(registry, topic, part), id);
+            let image = rights.broker.metadata_cache.current();
+            Some(key).filter(|it| image.is_schema_of(topic, it) && may_read(it))
         }
         SchemaName::Guid(guid) => registry
             .keys_with_guid(guid)

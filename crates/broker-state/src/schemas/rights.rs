@@ -10,6 +10,7 @@ use ottla_metadata::registry::{
     DEFAULT_CONTEXT, RegistryState, SchemaKey, StoredSchema, SubjectName,
 };
 use ottla_network::server::ClientPeer;
+use ottla_protocol::extensions::links::UNSENT_SUBJECT_SUFFIX;
 
 use crate::audit::Rejection;
 use crate::authorizer::{AclResource, AclVerdict, Operation};
@@ -125,7 +126,15 @@ impl SubjectRights<'_> {
         if !authorizer.is_enabled() {
             return true;
         }
-        let resource = resource_name(subject);
+        // Schemas that a link has set aside stay subject to the ACLs of the subject that they came from.
+        let original = subject.as_str().strip_suffix(UNSENT_SUBJECT_SUFFIX);
+        let original = original.map(|it| SubjectName::from(it.to_owned()));
+        self.allows_by_name(operation, subject)
+            && original.is_none_or(|it| self.allows_by_name(operation, &it))
+    }
+
+    fn allows_by_name(&self, operation: SubjectOperation, subject: &SubjectName) -> bool {
+        let (authorizer, resource) = (&self.broker.security.authorizer, resource_name(subject));
         let verdict = |operation, name| authorizer.topic_verdict(self.peer, operation, name);
         operation.in_acls().iter().any(|&operation| {
             let of_topic = topic_of(subject).map(|topic| verdict(operation, topic));

@@ -17,7 +17,7 @@ use ottla_metadata::record::{self, ConfigRecord, MetadataRecord};
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::extensions::job_definition::is_job_secret;
 use ottla_protocol::extensions::jobs::PAUSED;
-use ottla_protocol::extensions::links::{LINK_RESOURCE, is_mirror_config};
+use ottla_protocol::extensions::links::{LINK_RESOURCE, needs_link};
 use ottla_storage::codec::{
     MalformedData, decode_envelope, encode_envelope, get_bytes, get_list, put_bytes, put_list,
 };
@@ -42,7 +42,7 @@ pub(super) async fn write_metadata(
         // Links have passwords. Without its link, a mirror is restored as an ordinary topic.
         if let MetadataRecord::Config(config) = it {
             return config.resource_type == LINK_RESOURCE
-                || is_mirror_config(&config.name)
+                || needs_link(&config.name)
                 || ottla_protocol::extensions::growth::is_growth_state(&config.name)
                 || is_job_secret(&config.name);
         }

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::{AlterStore, check_brokers_read_ownership};
+use ottla_network::server::ClientPeer;
 use ottla_protocol::TopicId;
 use ottla_protocol::extensions::store_command::{
     DirectoryId, PrunedDirectory, StoreCommand, StoreDescription, StoreDirectory, StoreRelation,
@@ -36,6 +37,7 @@ use crate::context::BrokerContext;
 /// The command is rejected, or the store or the controller fails.
 pub fn run_command(
     broker: Arc<BrokerContext>,
+    peer: Arc<ClientPeer>,
     command: StoreCommand,
 ) -> BoxFuture<'static, io::Result<Vec<u8>>> {
     Box::pin(async move {
@@ -52,7 +54,7 @@ pub fn run_command(
                 tiering: &tiering,
             };
             let _turn = tiering.command_turn.acquire().await;
-            Box::pin(commands.run(command)).await
+            Box::pin(commands.run(&peer, command)).await
         };
         running.spawn_on(commands, &runtime);
         running.join_next().await.expect("the set has a task")?
@@ -95,7 +97,7 @@ pub(super) struct StoreCommands<'a> {
 }
 
 impl<'a> StoreCommands<'a> {
-    async fn run(self, command: StoreCommand) -> io::Result<Vec<u8>> {
+    async fn run(self, peer: &ClientPeer, command: StoreCommand) -> io::Result<Vec<u8>> {
         let store = &self.tiering.store;
         match command {
             StoreCommand::Describe => json(self.describe().await?),
@@ -144,7 +146,7 @@ impl<'a> StoreCommands<'a> {
                 json(self.prune(directory, dry_run).await?)
             }
             StoreCommand::RestoreTopic(request) => {
-                json(topic_restore::restore(self, request).await?)
+                json(topic_restore::restore(self, peer, request).await?)
             }
         }
     }

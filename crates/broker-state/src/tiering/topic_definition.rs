@@ -51,7 +51,7 @@ impl TopicDefinition {
             replication_factor: (!grows).then(|| topic.replication_factor()),
             configs: Configs::clone(&topic.configs)
                 .into_iter()
-                .filter(|it| !ottla_protocol::extensions::links::is_mirror_config(&it.0))
+                .filter(|it| !ottla_protocol::extensions::links::needs_link(&it.0))
                 .filter(|it| !ottla_protocol::extensions::growth::is_growth_state(&it.0))
                 .filter(|it| it.0 != ottla_metadata::config::BACKUP_SOURCE)
                 .collect(),

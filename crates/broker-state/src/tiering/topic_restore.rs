@@ -11,9 +11,10 @@ use std::fmt::Write as _;
 use std::io;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use ottla_metadata::config::{backup_source, is_true};
+use ottla_metadata::config::{JOB_PRINCIPAL, backup_source, forwarding_targets, is_true};
 use ottla_metadata::image::{Configs, MetadataImage, TopicOrigin};
 use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec};
+use ottla_network::server::ClientPeer;
 use ottla_protocol::extensions::store_command::{
     RestoreTopic, RestoredPartition, RestoredTopic, SourceState,
 };
@@ -28,6 +29,7 @@ use super::restored_configs::RestoreDefaults;
 use super::stored_topic::{PARTITIONS_AT_ONCE, partition_count, summarize};
 use super::topic_definition::{DEFINITIONS_AT_ONCE, TopicDefinition};
 use super::{LOGGER, stored_partition, topics_in_store};
+use crate::jobs::JobClient;
 
 /// A topic whose objects are due for deletion within this time is not restored, so that no sweep overtakes the restore.
 const DELETION_MARGIN_MS: i64 = 60_000;
@@ -48,6 +50,7 @@ struct SourceTopic {
 
 pub(super) async fn restore(
     commands: StoreCommands<'_>,
+    peer: &ClientPeer,
     request: RestoreTopic,
 ) -> io::Result<RestoredTopic> {
     let _writing = commands.begin_write().await?;
@@ -92,7 +95,7 @@ pub(super) async fn restore(
         )));
     }
     let found = read_source(commands, &image, &backups, source, &request).await?;
-    let (configs, disabled_ms) = configs_for(commands, source, &request, &found.partitions)?;
+    let (configs, disabled_ms) = configs_for(commands, peer, source, &request, &found.partitions)?;
     result.disabled_retention_ms = disabled_ms;
     let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
     let spec = spec_for(commands, &image, source, &request.name, count, &configs);
@@ -334,6 +337,7 @@ fn describe(sources: &[&SourceTopic]) -> String {
 /// Also returns the `retention.ms` that is turned off, if the records have expired and the request does not set it.
 fn configs_for(
     commands: StoreCommands<'_>,
+    peer: &ClientPeer,
     source: &SourceTopic,
     request: &RestoreTopic,
     partitions: &[RestoredPartition],
@@ -354,7 +358,21 @@ fn configs_for(
     );
     configs.extend(defaults.additions(&configs, true));
     configs.extend(defaults.repairs(configs.clone()));
+    // A topic keeps this config when its job is deleted.
+    if forwarding_targets(&configs).next().is_none() {
+        configs.remove(JOB_PRINCIPAL);
+    }
     configs.extend(request.configs.iter().cloned());
+    let client = JobClient {
+        broker: commands.broker,
+        peer,
+        api: "DescribeLogDirs",
+    };
+    let user = client.user_of_new_topic(&request.name, configs.clone());
+    configs.extend(
+        user.map_err(io::Error::other)?
+            .map(|it| (JOB_PRINCIPAL.to_owned(), it)),
+    );
     let is_chosen = request.configs.iter().any(|(key, _)| key == "retention.ms");
     let exceeded_ms = defaults
         .exceeded_retention_ms(&configs, partitions, commands.broker.clock.now_ms())

@@ -11,8 +11,8 @@ use ottla_protocol::extensions::job_definition::{
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
-    FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
-    PAUSED, STATUS_PREFIX, TableStatus, redrive_number,
+    FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JOB_PRINCIPAL, JobState,
+    JobStatus, PAUSED, STATUS_PREFIX, TableStatus, redrive_number,
 };
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
@@ -262,6 +262,19 @@ impl Admin<'_> {
         self.describe_each_configs(&groups, add).await;
         jobs.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(jobs)
+    }
+
+    /// The user of the job with this group, as a value for [`JOB_PRINCIPAL`]. Returns `None` if the cluster does not tell it to
+    /// this client.
+    pub async fn job_user(&self, group: &str) -> Result<Option<String>, ClientError> {
+        let group = ConfigResource::Group(group.to_owned());
+        match self
+            .describe_named_configs(None, &group, Some(JOB_PRINCIPAL), false)
+            .await
+        {
+            Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => Ok(None),
+            entries => Ok(entries?.into_iter().find_map(|it| it.value)),
+        }
     }
 
     /// The recent output of a function's worker on one broker.

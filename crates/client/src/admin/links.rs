@@ -6,10 +6,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_protocol::extensions::links::{
     LINK_RESOURCE, LinkReport, LinkSettings, LinkedTopicStatus, MirrorState, MirrorStatus,
-    PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX,
+    PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, TOPIC_STATUS_PREFIX,
 };
 use ottla_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
-use ottla_protocol::messages::{IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
+use ottla_protocol::messages::{
+    DescribeClusterRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
+};
 use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::timeout;
 
@@ -236,6 +238,30 @@ impl Admin<'_> {
             link.add_status(&entry);
         }
         Ok(Some(link))
+    }
+
+    /// The JSON in [`SCHEMAS_TAG`], or `None` if the cluster does not offer it.
+    pub async fn schemas_for_link(
+        &self,
+        known: Option<u64>,
+    ) -> Result<Option<bytes::Bytes>, ClientError> {
+        let known = serde_json::Value::from(known).to_string();
+        let request =
+            &DescribeClusterRequest::default().with_unknown_tagged_field(SCHEMAS_TAG, known.into());
+        let attempt = |_| async move {
+            let mut response = self.client.send_to_any_node(|_| request.clone()).await?;
+            check(
+                "the schemas",
+                response.error_code,
+                None,
+                "READ on all subjects",
+            )?;
+            Ok(response.unknown_tagged_fields.remove(&SCHEMAS_TAG))
+        };
+        match self.client.retry(attempt).await {
+            Err(error) if error.is_unsupported() => Ok(None),
+            json => json,
+        }
     }
 
     /// Changes the configs of many topics in few requests. Returns the errors of individual topics.

@@ -132,6 +132,12 @@ fn key_of_id(call: &RegistryCall, registry: &RegistryState) -> Result<SchemaKey,
     let text = call.segment("id").unwrap_or_default();
     let id = text.parse().map_err(|_| not_found(text))?;
     let subject = SubjectName::parse(call.query("subject").unwrap_or_default(), &call.context);
+    let topic = subject.topic().map(str::to_owned);
+    let is_meant = |key: &SchemaKey| {
+        topic
+            .as_ref()
+            .is_none_or(|it| call.image().is_schema_of(it, key))
+    };
     let subject = registry.resolve_alias(subject);
     let own = SchemaKey::new(subject.context(), id);
     let is_under_name = |key: &SchemaKey| {
@@ -150,7 +156,7 @@ fn key_of_id(call: &RegistryCall, registry: &RegistryState) -> Result<SchemaKey,
     };
     // An id that a subject of another context has must not hide the default context's from its readers.
     let mut keys = [own].into_iter().chain(key);
-    keys.find(|key| call.rights().may_read_schema(registry, key))
+    keys.find(|key| is_meant(key) && call.rights().may_read_schema(registry, key))
         .ok_or_else(|| not_found(text))
 }
 

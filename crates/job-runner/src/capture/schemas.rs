@@ -45,7 +45,7 @@ impl Writer<'_> {
     fn link_copying_schemas(&self) -> Option<String> {
         let image = self.job.runner.broker.metadata_cache.current();
         let mirror = MirrorConfig::of(&image.topic_by_id(self.job.topic_id)?.configs)?;
-        (mirror.is_mirror && image.link(&mirror.link)?.copies_schemas).then_some(mirror.link)
+        (mirror.is_mirror && image.link(&mirror.link)?.copies_schemas()).then_some(mirror.link)
     }
 
     async fn wait_for_schemas(&self, link: String, since_ms: i64) -> Result<(), CaptureError> {

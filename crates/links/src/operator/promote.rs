@@ -10,7 +10,9 @@ use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::config::is_true;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::jobs::PAUSED;
-use ottla_protocol::extensions::links::{MIRROR, MirrorState, PRIMARY, ROLE, RoundKind, selects};
+use ottla_protocol::extensions::links::{
+    MIRROR, MirrorState, PRIMARY, ROLE, Remedy, RoundKind, selects,
+};
 use tokio::time::Instant;
 
 use super::agreement::ChangeOptions;
@@ -83,6 +85,15 @@ impl LinkHandle {
         }
         self.make_writable(&mirrors, options).await?;
         Ok(mirrors)
+    }
+
+    /// Fails if the link knows that it lacks schemas, because the promoted records could then not be decoded.
+    pub fn check_failover(&self, options: &ChangeOptions) -> Result<(), OperatorError> {
+        let mut known = self.now.report.iter().flat_map(|it| &it.differences);
+        match known.find(|it| it.remedy == Remedy::CopySchemas && !options.accepts_differences) {
+            Some(difference) => Err(OperatorError::Differences(vec![difference.text.clone()])),
+            None => Ok(()),
+        }
     }
 
     /// Promotes the mirrors without asking the source.

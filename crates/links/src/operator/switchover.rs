@@ -176,10 +176,7 @@ impl Switchover {
         let options = [
             ("--acls", own.copies_acls && !back.copies_acls),
             ("--quotas", own.copies_quotas && !back.copies_quotas),
-            (
-                "--source-registry",
-                own.copies_schemas && !back.copies_schemas,
-            ),
+            ("--schemas", own.copies_schemas() && !back.copies_schemas()),
             ("--group", !own.groups.is_empty() && back.groups.is_empty()),
         ];
         let missing = options.into_iter().filter(|it| it.1);

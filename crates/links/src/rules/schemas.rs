@@ -1,11 +1,13 @@
 //! The changes that make a subject of the registry equal to the source's.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_metadata::image::Configs;
 use ottla_metadata::operations::{ImportSchemas, ImportedVersion};
-use ottla_metadata::registry::{RegistryState, StoredSchema, SubjectName, SubjectVersion};
+use ottla_metadata::registry::{
+    RegistryState, SchemaKey, StoredSchema, SubjectName, SubjectVersion,
+};
 use ottla_protocol::extensions::links::UNSENT_SUBJECT_SUFFIX;
 
 /// An import has to fit in one batch of the metadata log.
@@ -52,26 +54,47 @@ pub(crate) fn subjects_of_imports(parts: Vec<ImportSchemas>) -> Subjects {
     all
 }
 
-/// The context and the ID of each schema.
-pub(crate) fn schema_ids(subjects: &Subjects) -> BTreeSet<(String, i32)> {
-    let of_subject = subjects.iter().flat_map(|(name, subject)| {
-        let context = SubjectName::from(name.clone()).context().to_owned();
-        subject
-            .versions
-            .values()
-            .map(move |it| (context.clone(), it.0.id))
-    });
-    of_subject.collect()
+/// By context and ID.
+pub(crate) type SchemasById = BTreeMap<SchemaKey, Arc<StoredSchema>>;
+
+pub(crate) fn schemas_by_id(subjects: &Subjects) -> SchemasById {
+    let all = subjects
+        .iter()
+        .flat_map(|(name, subject)| subject.schemas(name));
+    all.map(|(key, schema)| (key, Arc::clone(schema))).collect()
 }
 
 impl Subject {
+    fn schemas<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl Iterator<Item = (SchemaKey, &'a Arc<StoredSchema>)> + use<'a> {
+        let subject = SubjectName::from(name.to_owned());
+        let versions = self.versions.values();
+        versions.map(move |it| (SchemaKey::new(subject.context(), it.0.id), &it.1))
+    }
+
+    /// Whether the source has all versions of this subject.
+    pub(crate) fn is_part_of(&self, wanted: &Subject) -> bool {
+        self.versions.iter().all(|(number, own)| {
+            let other = wanted.versions.get(number);
+            other.is_some_and(|it| it.0.id == own.0.id && it.1 == own.1)
+        })
+    }
+
+    /// Whether one of its IDs stands for another schema in the source.
+    pub(crate) fn contradicts(&self, name: &str, source: &SchemasById) -> bool {
+        let mut own = self.schemas(name);
+        own.any(|(key, schema)| source.get(&key).is_some_and(|it| it != schema))
+    }
+
     /// Removes what the source's subject lacks. With `source_ids`, a schema whose ID the source does not have moves to another
     /// subject instead, because records that were never sent may need it.
     pub(crate) fn removal(
         &self,
         name: &str,
         wanted: &Subject,
-        source_ids: Option<&BTreeSet<(String, i32)>>,
+        source_ids: Option<&SchemasById>,
     ) -> ImportSchemas {
         let (subject, mut import) = (SubjectName::from(name.to_owned()), ImportSchemas::default());
         for (number, (version, schema)) in &self.versions {
@@ -84,7 +107,7 @@ impl Subject {
             }
             import.removed_versions.push((subject.clone(), *version));
             if source_ids
-                .is_some_and(|it| !it.contains(&(subject.context().to_owned(), version.id)))
+                .is_some_and(|it| !it.contains_key(&SchemaKey::new(subject.context(), version.id)))
             {
                 import.versions.push(ImportedVersion {
                     subject: format!("{name}{UNSENT_SUBJECT_SUFFIX}").into(),
@@ -223,7 +246,7 @@ mod tests {
     #[test]
     fn a_schema_that_was_never_sent_keeps_its_id_in_another_subject() {
         let source = Subjects::from([("s".to_owned(), subject(&[1, 20_001]))]);
-        let removal = subject(&[1, 3]).removal("s", &source["s"], Some(&schema_ids(&source)));
+        let removal = subject(&[1, 3]).removal("s", &source["s"], Some(&schemas_by_id(&source)));
         let kept = Vec::from_iter(
             removal
                 .versions

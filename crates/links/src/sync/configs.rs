@@ -9,7 +9,7 @@ use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, ResourceChange};
 use ottla_metadata::policy::is_cluster_policy;
 use ottla_protocol::extensions::job_definition::PUSH_SECRET_FINGERPRINT;
-use ottla_protocol::extensions::jobs::{ID_PREFIX, forwarding_group};
+use ottla_protocol::extensions::jobs::{FORWARD_TO, ID_PREFIX, forwarding_group};
 use ottla_protocol::extensions::links::Remedy;
 use ottla_protocol::extensions::state::StateKind::{self, GroupConfigs, Jobs};
 
@@ -60,19 +60,24 @@ fn source_group(entries: Vec<ConfigEntry>) -> SourceGroup {
 /// Also asks for the groups that the link owns, because their absence from a list would prove nothing.
 async fn read_groups(round: &mut Round<'_>, source: &Client) -> Result<(), LinkError> {
     let (image, is_standby) = (round.image(), round.relation() == Relation::Primary);
-    if !is_standby && round.link.groups.is_empty()
-        || round.pairing.leads && round.followed.is_empty()
-    {
+    if round.pairing.leads && round.followed.is_empty() {
         return Ok(());
     }
-    let mut ids = BTreeSet::from_iter(configured_groups(source).await?);
+    let mut ids = BTreeSet::new();
+    if is_standby || !round.link.groups.is_empty() {
+        ids.extend(configured_groups(source).await?);
+    }
     ids.extend(
         [GroupConfigs, Jobs]
             .into_iter()
             .flat_map(|it| round.owned(it)),
     );
-    ids.extend(image.job_topics().map(|it| forwarding_group(&it.name)));
     ids.retain(|it| round.link.selects_group(it) || (is_standby && it.starts_with(ID_PREFIX)));
+    // The group of a waiting topic tells the user of its job.
+    let waiting = image
+        .job_topics()
+        .filter(|it| round.copies_job_of(&it.name) && it.configs.contains_key(FORWARD_TO));
+    ids.extend(waiting.map(|it| forwarding_group(&it.name)));
     let (resources, mut unreadable) = (
         Vec::from_iter(ids.into_iter().map(ConfigResource::Group)),
         Vec::new(),
@@ -193,7 +198,7 @@ pub(super) async fn compare_defaults(
 }
 
 impl Round<'_> {
-    /// Asks the controller directly, because no client may choose the user of a job.
+    /// Asks the controller directly, because no client may choose the schemas of a job.
     pub(super) async fn alter(
         &self,
         kind: ResourceType,

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 
 use ottla_broker_state::jobs::{JobPrincipal, secret_fingerprint};
 use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig, forwarding_targets};
-use ottla_metadata::image::{Configs, ResourceType};
+use ottla_metadata::image::{Configs, ResourceType, TopicImage};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, check_brokers_change_roles};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, FUNCTION_WASM, MODULES_TOPIC, PUSH_HEADERS, PUSH_SECRET, RESTART, job_source,
     job_targets, redrive_topic,
 };
-use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic, forwarding_group};
 use ottla_protocol::extensions::links::{MADE_PREFIX, Remedy};
 use ottla_protocol::extensions::state::StateKind::{JobSecrets, Jobs};
 
@@ -72,6 +72,14 @@ impl JobCopier {
         let image = round.image();
         if check_brokers_change_roles(&image).is_err() {
             return Ok(());
+        }
+        for topic in image.job_topics() {
+            let result = copy_user(round, topic).await;
+            round.note_failure(
+                Jobs,
+                &format!("the user of the job of {}", topic.name),
+                result,
+            );
         }
         let groups = Vec::from_iter(
             round
@@ -155,15 +163,7 @@ impl JobCopier {
         let mut needed = job_targets(&source.configs)
             .chain(redrive_topic(&source.configs))
             .chain(modules);
-        let image = round.image();
-        let was_copied = |name: &str| {
-            image
-                .topic(name)
-                .and_then(|it| MirrorConfig::of(&it.configs))
-                .is_some_and(|it| it.link == round.name)
-        };
-        let obstacle = match needed.find(|it| !round.followed.contains_key(*it) && !was_copied(it))
-        {
+        let obstacle = match needed.find(|it| !round.has_copied(it)) {
             Some(other) => Some(format!("the link does not copy its topic {other}")),
             None if !source.configs.contains_key(JOB_PRINCIPAL) => {
                 Some("the source runs an older release, which has to be upgraded".to_owned())
@@ -227,49 +227,85 @@ impl JobCopier {
     }
 }
 
-/// The definition of such a job is part of its topic's configs. A standby also copies its user, and whether it is paused.
+impl Round<'_> {
+    /// Whether the link copies the job of this topic, if it has one.
+    pub(super) fn copies_job_of(&self, topic: &str) -> bool {
+        self.link.prefix.is_empty() && self.followed.contains_key(topic)
+    }
+
+    /// Whether a topic is or was a mirror of this link.
+    fn has_copied(&self, topic: &str) -> bool {
+        let image = self.image();
+        let mirror = image
+            .topic(topic)
+            .and_then(|it| MirrorConfig::of(&it.configs));
+        self.followed.contains_key(topic) || mirror.is_some_and(|it| it.link == self.name)
+    }
+}
+
+/// Gives the job of a waiting topic the user that it has in the source.
+async fn copy_user(round: &mut Round<'_>, topic: &TopicImage) -> Result<(), LinkError> {
+    let (name, configs) = (&*topic.name, &topic.configs);
+    if !round.copies_job_of(name) || forwarding_targets(configs).next().is_none() {
+        return Ok(());
+    }
+    let (group, own) = (forwarding_group(name), configs.get(JOB_PRINCIPAL));
+    let in_source = round
+        .groups
+        .get(&group)
+        .and_then(|it| JobPrincipal::decode(it.configs.get(JOB_PRINCIPAL)?));
+    let other = forwarding_targets(configs).find(|it| !round.has_copied(it));
+    if let Some(user) = in_source.filter(|_| other.is_none()).map(|it| it.encode()) {
+        if own != Some(&user) {
+            let change = [(JOB_PRINCIPAL.to_owned(), KeyChange::Set(user))];
+            round
+                .alter(
+                    ResourceType::Topic,
+                    name,
+                    ConfigAlteration::Update(change.into()),
+                )
+                .await?;
+        }
+    } else if own
+        .and_then(|it| JobPrincipal::of_topic(it, configs))
+        .is_none_or(|it| it.is_missing(&round.runner.broker))
+    {
+        let (job, why) = (
+            name_of(&group),
+            match other {
+                Some(other) => format!("the link does not copy its topic {other}"),
+                None => {
+                    "the link lacks DESCRIBE_CONFIGS on the job's group in the source".to_owned()
+                }
+            },
+        );
+        let text = format!(
+            "job {job} has no user here, because {why}: change that, or run `ottla job transfer` here"
+        );
+        round.add_difference(Jobs, Some(name), Remedy::Other, text);
+    }
+    Ok(())
+}
+
+/// The definition of such a job is part of its topic's configs. A standby also copies whether it is paused.
 async fn copy_forwarding(
-    round: &mut Round<'_>,
+    round: &Round<'_>,
     (id, topic): (&str, &str),
     mut source: SourceGroup,
     own: &Configs,
 ) -> Result<(), LinkError> {
-    let image = round.image();
-    let is_copied = round.relation() == Relation::Primary && round.followed.contains_key(topic);
-    let Some(configs) = image
-        .topic(topic)
-        .map(|it| &it.configs)
-        .filter(|_| is_copied)
-    else {
+    source.configs.remove(JOB_PRINCIPAL);
+    let is_copied = round.relation() == Relation::Primary && round.copies_job_of(topic);
+    if !is_copied || round.image().topic(topic).is_none() || source.configs == *own {
         return Ok(());
-    };
-    let principal = source
-        .configs
-        .remove(JOB_PRINCIPAL)
-        .filter(|it| JobPrincipal::decode(it).is_some());
-    if source.configs != *own {
-        round
-            .alter(
-                ResourceType::Group,
-                id,
-                ConfigAlteration::Replace(source.configs),
-            )
-            .await?;
     }
-    let writes_mirrors = forwarding_targets(configs).all(|it| round.followed.contains_key(it));
-    if let Some(principal) = principal
-        .filter(|it| writes_mirrors && configs.get(JOB_PRINCIPAL).is_some_and(|own| own != it))
-    {
-        let change = [(JOB_PRINCIPAL.to_owned(), KeyChange::Set(principal))];
-        round
-            .alter(
-                ResourceType::Topic,
-                topic,
-                ConfigAlteration::Update(change.into()),
-            )
-            .await?;
-    }
-    Ok(())
+    round
+        .alter(
+            ResourceType::Group,
+            id,
+            ConfigAlteration::Replace(source.configs),
+        )
+        .await
 }
 
 async fn store(

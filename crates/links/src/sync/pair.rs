@@ -13,7 +13,7 @@ use ottla_metadata::operations::check_brokers_change_roles;
 use ottla_protocol::extensions::job_definition::job_source;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::links::{
-    IS_PAIRED, MADE_JOB_PREFIX, MIRROR, SET_ASIDE, WAS_PRIMARY,
+    IS_PAIRED, MADE_JOB_PREFIX, MADE_SUBJECT_PREFIX, MIRROR, SET_ASIDE, WAS_PRIMARY,
 };
 use ottla_protocol::extensions::state::StateKind;
 
@@ -42,7 +42,7 @@ fn note_prefix(kind: StateKind) -> &'static str {
         StateKind::Acls => "made.acl.",
         StateKind::Quotas => "made.quota.",
         StateKind::Tenants => "made.tenant.",
-        StateKind::Schemas => "made.subject.",
+        StateKind::Schemas => MADE_SUBJECT_PREFIX,
         StateKind::Users => "made.user.",
         StateKind::GroupConfigs => "made.config.",
         StateKind::Offsets => "made.group.",
@@ -123,7 +123,7 @@ impl Round<'_> {
                     security::quotas_by_name(admin.describe_client_quotas().await?).into_keys(),
                 ),
                 StateKind::Tenants if twin.copies_acls => admin.list_tenants().await?,
-                StateKind::Schemas if twin.copies_schemas => {
+                StateKind::Schemas if twin.copies_schemas() => {
                     self.set_note(MAY_HAVE_UNSENT_SCHEMAS, true).await?;
                     Vec::from_iter(subjects_of_registry(image.registry()).into_keys())
                 }
@@ -237,10 +237,7 @@ impl Round<'_> {
     }
 
     pub(super) fn has_note(&self, name: &str) -> bool {
-        let image = self.image();
-        image
-            .config(&ConfigResourceId::link(self.name))
-            .is_some_and(|it| it.contains_key(name))
+        self.image().link_note(self.name, name).is_some()
     }
 
     pub(super) async fn set_note(&self, name: &str, is_set: bool) -> Result<(), LinkError> {

@@ -164,7 +164,7 @@ impl Round<'_> {
     ) -> Result<(), LinkError> {
         let (link, follows) = (self.link, !self.pairing.leads);
         match kind {
-            StateKind::Schemas if follows && link.copies_schemas => {
+            StateKind::Schemas if follows && link.copies_schemas() => {
                 let began_ms = self.runner.broker.cluster_time_ms();
                 Box::pin(memory.schemas.copy(self, source)).await?;
                 let is_equal = self.report.differences.iter().all(|it| it.kind != kind);

@@ -1,18 +1,25 @@
-//! Copies the source's schemas with their IDs, from the topic `_schemas` or from the export of an Ottla registry.
+//! Copies the source's schemas with their IDs: from an Ottla broker, from the topic `_schemas`, or from an export over HTTP.
+//!
+//! By default, a link removes no schema that it has not copied, because records of this cluster may need it. An ID that is missing
+//! afterwards, or that stands for another schema here, stops a promotion.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use futures::FutureExt;
+use ottla_client::admin::AlterConfigOp;
 use ottla_client::{Client, HttpSecurity, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_http_client::{parse_url, transfer};
 use ottla_metadata::operations::{
     AlterRegistry, ImportSchemas, RegistryChange, check_brokers_change_roles,
 };
-use ottla_metadata::registry::RegistryState;
+use ottla_metadata::registry::{RegistryState, SubjectName};
 use ottla_platform::work::blocking;
-use ottla_protocol::Offset;
-use ottla_protocol::extensions::links::{REGISTRY_URL, Remedy};
+use ottla_protocol::extensions::links::{
+    OTHER_SCHEMA, REGISTRY_URL, Remedy, SAME_SCHEMA, schema_id_note,
+};
 use ottla_protocol::extensions::state::StateKind::Schemas;
+use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::timeout;
 
 use super::pair::MAY_HAVE_UNSENT_SCHEMAS;
@@ -20,7 +27,7 @@ use super::round::Round;
 use crate::error::{LinkError, invalid};
 use crate::rules::ownership::Relation;
 use crate::rules::schemas::{
-    Subject, Subjects, schema_ids, subjects_of_imports, subjects_of_registry,
+    SchemasById, Subject, Subjects, schemas_by_id, subjects_of_imports, subjects_of_registry,
 };
 
 const TOPIC: &str = "_schemas";
@@ -32,6 +39,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 enum SourceVersion {
     TopicEnd(Offset),
     ExportHash(u64),
+    Reported(u64),
 }
 
 #[derive(Default)]
@@ -46,7 +54,7 @@ impl SchemaCopier {
         round: &mut Round<'_>,
         source: &Client,
     ) -> Result<(), LinkError> {
-        let (link, relation) = (round.link, round.relation());
+        let relation = round.relation();
         let is_current = |it: &(_, RegistryState, _)| {
             it.1 == *round.image().registry()
                 && it.2 == relation
@@ -54,11 +62,10 @@ impl SchemaCopier {
         };
         let known = self.agreed.take().filter(is_current).map(|it| it.0);
         let copying = async {
-            let (version, text) = match &link.registry_url {
-                Some(url) => read_export(source, url).await?,
-                None => read_topic(source, known).await?,
+            let Some((version, parts)) = read(round, source, known).boxed().await? else {
+                return Ok(());
             };
-            if known == Some(version) || Box::pin(copy_subjects(round, text)).await? {
+            if known == Some(version) || Box::pin(copy_subjects(round, parts)).await? {
                 self.agreed = Some((version, round.image().registry().clone(), relation));
             }
             Ok(())
@@ -69,23 +76,175 @@ impl SchemaCopier {
     }
 }
 
+/// The source's schemas, unless they have the `known` version. Returns `None` if the link has no way to read them.
+async fn read(
+    round: &mut Round<'_>,
+    source: &Client,
+    known: Option<SourceVersion>,
+) -> Result<Option<(SourceVersion, Vec<ImportSchemas>)>, LinkError> {
+    let (link, parse) = (round.link, round.runner.parse_schemas);
+    let lacks_topic = async || {
+        let described = source.admin().describe_topic(TOPIC).await;
+        described.is_err_and(|it| {
+            !it.is_retriable() || it.code() == Some(ErrorCode::UnknownTopicOrPartition)
+        })
+    };
+    let (version, text) = match &link.registry_url {
+        Some(url) => read_export(source, url).boxed().await?,
+        None if link.schemas.is_none() || lacks_topic().await => {
+            return read_broker(round, source, known).await;
+        }
+        None => read_topic(source, known).await?,
+    };
+    if known == Some(version) {
+        return Ok(Some((version, Vec::new())));
+    }
+    let parts = blocking(move || parse(&text)).await.map_err(invalid)?;
+    Ok(Some((version, parts.map_err(invalid)?)))
+}
+
+async fn read_broker(
+    round: &mut Round<'_>,
+    source: &Client,
+    known: Option<SourceVersion>,
+) -> Result<Option<(SourceVersion, Vec<ImportSchemas>)>, LinkError> {
+    let known = match known {
+        Some(SourceVersion::Reported(version)) => Some(version),
+        _ => None,
+    };
+    let why = match source.admin().schemas_for_link(known).await {
+        Ok(Some(json)) => {
+            let parsing =
+                blocking(move || serde_json::from_slice::<(u64, Option<ImportSchemas>)>(&json));
+            let (version, schemas) = parsing.await.map_err(invalid)?.map_err(invalid)?;
+            return Ok(Some((
+                SourceVersion::Reported(version),
+                Vec::from_iter(schemas),
+            )));
+        }
+        Ok(None) if is_ottla(round, source).await => {
+            "the source runs an older release: upgrade it, or name its HTTP port with `ottla link alter --source-registry`"
+        }
+        Ok(None) if round.link.schemas.is_none() => return Ok(None),
+        Ok(None) => "the link cannot find the source's topic _schemas: give it READ on that topic",
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+            "the link may not read all subjects: give it READ on the topics with the prefix subject: in the source"
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let text = format!(
+        "the schemas are not copied, because {why}. If the mirrors need none, run `ottla link alter --no-schemas`"
+    );
+    round.add_difference(Schemas, None, Remedy::CopySchemas, text);
+    Ok(None)
+}
+
+/// Kafka ignores a request for the connections of a broker. Ottla responds to it, or denies it.
+async fn is_ottla(round: &Round<'_>, source: &Client) -> bool {
+    let first = source.view().brokers.keys().next().copied();
+    let Some(broker) = first.filter(|_| round.pairing.source_links.is_none()) else {
+        return true;
+    };
+    match source.admin().describe_connections(broker).await {
+        Ok(report) => report.is_some(),
+        Err(error) => error.code() == Some(ErrorCode::ClusterAuthorizationFailed),
+    }
+}
+
+/// The subjects that a link leaves as they are, unless it was given the whole registry.
+fn left_alone(
+    round: &Round<'_>,
+    (wanted, here): (&Subjects, &Subjects),
+    in_source: &SchemasById,
+) -> Vec<String> {
+    let (owned, none) = (round.owned(Schemas), Subject::default());
+    let has_taken_over = round.has_note(MAY_HAVE_UNSENT_SCHEMAS);
+    let is_left = |name: &&String| match (round.relation(), here.get(*name)) {
+        _ if round.link.schemas.is_some() => false,
+        // The subjects would be those of this cluster's own topics.
+        _ if !round.link.prefix.is_empty() => true,
+        // The settings of a whole context would apply to the subjects of this cluster too.
+        (Relation::Independent, own) => {
+            SubjectName::from((*name).clone()).name().is_empty()
+                || (own.is_some() && !owned.contains(*name))
+        }
+        (Relation::Primary, Some(own)) if has_taken_over => own.contradicts(name, in_source),
+        (Relation::Primary, Some(own)) => {
+            !owned.contains(*name) && !own.is_part_of(wanted.get(*name).unwrap_or(&none))
+        }
+        (Relation::Primary, None) => false,
+    };
+    let only_here = here.keys().filter(|it| !wanted.contains_key(*it));
+    wanted
+        .keys()
+        .chain(only_here)
+        .filter(is_left)
+        .cloned()
+        .collect()
+}
+
+/// Notes which of the source's IDs the brokers may use to decode mirrors. Returns whether that is all of them.
+async fn compare_ids(round: &mut Round<'_>, in_source: &SchemasById) -> Result<bool, LinkError> {
+    let (image, mut notes, mut differing) = (round.image(), Vec::new(), Vec::new());
+    let registry = image.registry();
+    for (key, schema) in in_source {
+        let is_copied = || {
+            registry
+                .versions_with(key)
+                .any(|it| image.owns_subject(round.name, it.0))
+        };
+        let note = match registry.schema(key) {
+            Some(own) if own == schema => (!is_copied()).then_some(SAME_SCHEMA),
+            own => {
+                differing.push((key.id, own.is_some()));
+                own.map(|_| OTHER_SCHEMA)
+            }
+        };
+        let name = schema_id_note(&key.context, key.id);
+        if image.link_note(round.name, &name) != note {
+            notes.push(AlterConfigOp::new(&name, note));
+        }
+    }
+    round.alter_link(&notes).await?;
+    let Some(&(id, is_taken)) = differing.iter().find(|it| it.1).or(differing.first()) else {
+        return Ok(true);
+    };
+    let why = if is_taken {
+        "stands for another schema here, so the mirrors are not decoded with it: delete that schema here permanently"
+    } else {
+        "is missing here: run `ottla link alter --schemas` to give the link the whole registry"
+    };
+    let text = format!(
+        "{} of the source's schemas are not copied, and ID {id} {why}. If the mirrors need none, run `ottla link alter --no-schemas`",
+        differing.len()
+    );
+    round.add_difference(Schemas, None, Remedy::CopySchemas, text);
+    Ok(false)
+}
+
 /// Returns whether all were copied. One that cannot be does not stop the others.
-async fn copy_subjects(round: &mut Round<'_>, text: String) -> Result<bool, LinkError> {
-    let (parse, image) = (round.runner.parse_schemas, round.image());
-    let parts = blocking(move || parse(&text))
-        .await
-        .map_err(invalid)?
-        .map_err(invalid)?;
+async fn copy_subjects(
+    round: &mut Round<'_>,
+    parts: Vec<ImportSchemas>,
+) -> Result<bool, LinkError> {
+    let image = round.image();
     let (mut wanted, mut here) = (
         subjects_of_imports(parts),
         subjects_of_registry(image.registry()),
     );
     let source_ids = round
         .has_note(MAY_HAVE_UNSENT_SCHEMAS)
-        .then(|| schema_ids(&wanted));
+        .then(|| schemas_by_id(&wanted));
     let is_copied = |name: &str| !image.has_subject_moved(round.name, &name.to_owned().into());
     wanted.retain(|name, _| is_copied(name));
     here.retain(|name, _| is_copied(name));
+    let in_source = schemas_by_id(&wanted);
+    let left = left_alone(round, (&wanted, &here), &in_source);
+    round.set_owned(Schemas, &left, false).await?;
+    for name in &left {
+        wanted.remove(name);
+        here.remove(name);
+    }
     let changes = round.plan(Schemas, (&wanted, &here), is_copied).await?;
     let (none, may_remove) = (
         Subject::default(),
@@ -129,7 +288,7 @@ async fn copy_subjects(round: &mut Round<'_>, text: String) -> Result<bool, Link
             }
         }
     }
-    Ok(is_complete)
+    Ok(compare_ids(round, &in_source).await? && is_complete)
 }
 
 async fn read_export(source: &Client, url: &str) -> Result<(SourceVersion, String), LinkError> {
@@ -172,10 +331,7 @@ async fn read_topic(
                 IsolationLevel::ReadUncommitted,
             )
             .await;
-        let listed = listed
-            .remove(&partition)
-            .transpose()
-            .map_err(|it| invalid(format!("{it}. If the source is Ottla, set {REGISTRY_URL}")))?;
+        let listed = listed.remove(&partition).transpose()?;
         listed.map(|it| it.offset).ok_or(LinkError::NoFirstOffset)
     };
     let end = look_up(OffsetSpec::Latest).await?;

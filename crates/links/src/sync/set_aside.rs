@@ -35,12 +35,16 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Leaves room for a suffix in the 249 characters that a topic's name can have.
 const NAME_PART_MAX: usize = 230;
-/// Nothing may delete the records that were set aside.
+/// Nothing may delete records that were never sent. Those of a deleted topic expire as they would have in that topic.
 const KEEPING_CONFIGS: [(&str, &str); 3] = [
     ("retention.ms", "-1"),
     ("retention.bytes", "-1"),
     ("cleanup.policy", "delete"),
 ];
+
+/// The suffixes of the topics with records that were set aside.
+pub(super) const UNSENT: &str = "unsent";
+pub(super) const DELETED: &str = "deleted";
 
 /// Replaces a mirror that has stopped by one that can follow `source_topic`.
 pub(super) async fn rejoin(
@@ -53,7 +57,7 @@ pub(super) async fn rejoin(
         it.state == MirrorState::Following || it.needs_rejoin()
     })
     .await?;
-    let (aside, own_ends) = clone_whole(round, mirror, &status, "unsent").await?;
+    let (aside, own_ends) = clone_whole(round, mirror, &status, UNSENT).await?;
     let mut shared = Vec::new();
     // The next two clones would be too many generations.
     let may_link = mirror
@@ -273,11 +277,16 @@ async fn clone_whole(
                 end_offsets: own_ends.clone(),
                 replaces_mirror: false,
             };
+            let keeping: &[_] = if suffix == UNSENT {
+                &KEEPING_CONFIGS
+            } else {
+                &[]
+            };
             create_clone(
                 round,
                 &name,
                 clone_of,
-                &[&KEEPING_CONFIGS[..], &[(SET_ASIDE, &mirror.name)]].concat(),
+                &[keeping, &[(SET_ASIDE, &mirror.name)]].concat(),
             )
             .await?;
             (name, own_ends)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ottla_client::admin::{AlterConfigOp, ConfigEntry, ConfigSource};
 use ottla_metadata::config::{JOB_PRINCIPAL, topic_key};
 use ottla_metadata::image::{Configs, TopicImage};
-use ottla_protocol::extensions::jobs::{FORWARD_TO, is_job_config};
+use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, NO_USER, is_job_config};
 use ottla_protocol::extensions::links::Remedy;
 use ottla_protocol::extensions::state::StateKind::Jobs;
 
@@ -180,6 +180,12 @@ impl ConfigChanges {
                     .iter()
                     .map(|(name, value)| AlterConfigOp::new(name, Some(value))),
             );
+        }
+        // The job gets the source's user later in the round. It must not run as the link, nor write to new targets as a former user.
+        let is_target =
+            |it: &AlterConfigOp| [FORWARD_TO, FORWARD_DEAD_TO].contains(&it.name.as_str());
+        if wanted.contains_key(FORWARD_TO) && changes.iter().any(is_target) {
+            changes.push(AlterConfigOp::new(JOB_PRINCIPAL, Some(NO_USER)));
         }
         if wanted.contains_key(FORWARD_TO) && !here.configs.contains_key(FORWARD_TO) {
             // On a standby, the job starts by itself after a promotion.

@@ -343,7 +343,11 @@ impl TopicChanges {
                 let result = Box::pin(set_aside::remove(
                     round,
                     topic,
-                    if is_mirror { "deleted" } else { "unsent" },
+                    if is_mirror {
+                        set_aside::DELETED
+                    } else {
+                        set_aside::UNSENT
+                    },
                 ))
                 .await;
                 // The next round creates the mirror of a new topic with this name.

@@ -1,5 +1,6 @@
 //! The topic configs for delayed delivery, retries and expected offsets.
 
+pub use ottla_protocol::extensions::jobs::JOB_PRINCIPAL;
 use ottla_protocol::extensions::jobs::{
     EXPECTED_OFFSETS, FORWARD_BY_KEY, FORWARD_DEAD_TO, FORWARD_DELAY_MAX, FORWARD_TO,
     RETRY_ATTEMPTS, RETRY_BACKOFF, RETRY_BACKOFF_MAX, RETRY_GROUP, is_job_config,
@@ -12,9 +13,6 @@ use super::{
 };
 use crate::config::is_true;
 use crate::image::Configs;
-
-/// The topic config that names whose permissions the topic's job has. Only brokers set and read it.
-pub const JOB_PRINCIPAL: &str = "ottla.job.principal";
 
 /// A value of `ottla.expected.offsets` that means the same as `true`, but needs a higher record level.
 const STRICT: &str = "strict";

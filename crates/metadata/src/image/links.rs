@@ -6,14 +6,14 @@ use ottla_protocol::TopicId;
 use ottla_protocol::extensions::job_definition::{job_source, job_targets};
 use ottla_protocol::extensions::jobs::forwarded_topic;
 use ottla_protocol::extensions::links::{
-    IS_PAIRED, LinkSettings, MADE_JOB_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE, STANDBY_LISTENERS,
-    UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY,
+    IS_PAIRED, LinkSettings, MADE_JOB_PREFIX, MADE_SUBJECT_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE,
+    SAME_SCHEMA, STANDBY_LISTENERS, UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY, schema_id_note,
 };
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::config::{MirrorConfig, forwarding_targets};
 use crate::record::JOB_OPTIONS_LEVEL;
-use crate::registry::SubjectName;
+use crate::registry::{SchemaKey, SubjectName};
 
 impl ConfigResourceId {
     pub fn link(name: &str) -> ConfigResourceId {
@@ -110,14 +110,11 @@ impl MetadataImage {
     /// That is also so for the subjects in which the link has kept schemas that were never sent.
     pub fn has_subject_moved(&self, link: &str, subject: &SubjectName) -> bool {
         let name = subject.name();
-        let topic = name
-            .strip_suffix("-value")
-            .or_else(|| name.strip_suffix("-key"));
-        let config = topic.and_then(|it| MirrorConfig::of(&self.topic(it)?.configs));
+        let config = subject
+            .topic()
+            .and_then(|it| MirrorConfig::of(&self.topic(it)?.configs));
         // The primary of a pair would not get a schema that is registered here.
-        let is_paired = self
-            .config(&ConfigResourceId::link(link))
-            .is_some_and(|it| it.contains_key(IS_PAIRED));
+        let is_paired = self.link_note(link, IS_PAIRED).is_some();
         match config.filter(|it| it.link == link && !is_paired) {
             Some(config) => !config.is_mirror,
             None if name.ends_with(UNSENT_SUBJECT_SUFFIX) => true,
@@ -126,6 +123,50 @@ impl MetadataImage {
                     && self.linked_topics().any(|it| it.1.link == link)
             }
         }
+    }
+
+    /// Whether only this link may change a subject now.
+    pub(crate) fn is_subject_copied(
+        &self,
+        (name, link): (&str, &LinkSettings),
+        subject: &SubjectName,
+    ) -> bool {
+        let has_registry = link.schemas == Some(true) || self.link_note(name, IS_PAIRED).is_some();
+        link.copies_schemas()
+            && !link.is_primary
+            && (has_registry || self.owns_subject(name, subject))
+            && !self.has_subject_moved(name, subject)
+    }
+
+    /// Whether this cluster's schema is the one that the records of a topic mean by its ID. The records of a mirror have the IDs
+    /// of the source. Unless the link has compared the ID, it must have copied the schema, or the schema must be in the mirror's
+    /// own subject.
+    pub fn is_schema_of(&self, topic: &str, key: &SchemaKey) -> bool {
+        let Some(mirror) = self
+            .topic(topic)
+            .and_then(|it| MirrorConfig::of(&it.configs))
+        else {
+            return true;
+        };
+        if let Some(note) = self.link_note(&mirror.link, &schema_id_note(&key.context, key.id)) {
+            return note == SAME_SCHEMA;
+        }
+        let mut subjects = self.registry().versions_with(key).map(|it| it.0);
+        !mirror.is_mirror
+            || subjects.any(|it| it.topic() == Some(topic) || self.owns_subject(&mirror.link, it))
+    }
+
+    pub fn owns_subject(&self, link: &str, subject: &SubjectName) -> bool {
+        let note = format!("{MADE_SUBJECT_PREFIX}{}", subject.as_str());
+        self.link_note(link, &note).is_some()
+    }
+
+    pub fn link_note(&self, link: &str, name: &str) -> Option<&str> {
+        Some(
+            self.config(&ConfigResourceId::link(link))?
+                .get(name)?
+                .as_str(),
+        )
     }
 
     /// Whether a link holds a job that an older broker would run. Release 0.2.0 lets the target of a job become a mirror, so

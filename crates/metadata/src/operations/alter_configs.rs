@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::extensions::growth::PARTITIONS_MAX;
 use ottla_protocol::extensions::job_definition::job_source;
-use ottla_protocol::extensions::links::MIRROR;
+use ottla_protocol::extensions::links::{LinkSettings, MIRROR};
 use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -184,11 +184,19 @@ impl AlterConfigs {
         if resource.kind == ResourceType::Topic
             && let (Some(link), None) = (current.get(MIRROR), next.get(MIRROR))
             && plan.promoting_links.insert(link.clone())
+            && let Some(link) = image.link(link.trim())
         {
-            records.extend(skip_schema_ids(image, link));
+            records.extend(skip_schema_ids(image, image.registry(), &link));
         }
         if resource.kind == ResourceType::Link && !next.is_empty() {
             records.extend(move_producer_ids(image));
+            // Clients can register schemas beside those that a new link is going to copy.
+            if current.is_empty()
+                && let Ok(link) = LinkSettings::parse(&next)
+                && !link.is_primary
+            {
+                records.extend(skip_schema_ids(image, image.registry(), &link));
+            }
         }
         Ok(records)
     }

@@ -17,7 +17,7 @@ use crate::image::{Configs, MetadataImage};
 use crate::record::{
     JOB_OPTIONS_LEVEL, LINKS_LEVEL, MetadataRecord, ProducerIdsRecord, SchemaContextRecord,
 };
-use crate::registry::DEFAULT_CONTEXT;
+use crate::registry::{DEFAULT_CONTEXT, RegistryState};
 use crate::topic_name::is_internal;
 
 const LINKS_MAX: usize = 64;
@@ -112,16 +112,14 @@ pub(super) fn settle_link(
     Ok(())
 }
 
-/// The source of a promoted mirror may have given out schema IDs that were not copied, and may go on. So this cluster continues
-/// with IDs that the source will not reach, and that it does not choose at its own promotion.
-pub(super) fn skip_schema_ids(image: &MetadataImage, link: &str) -> Vec<MetadataRecord> {
-    let Some(link) = image.link(link.trim()).filter(|it| it.copies_schemas) else {
-        return Vec::new();
-    };
-    let (registry, is_odd) = (
-        image.registry(),
-        image.cluster_id() < Some(&link.cluster_id),
-    );
+/// The source of a link may have given out schema IDs that were not copied, and may go on. So this cluster continues with IDs that
+/// the source will not reach, and that it does not choose at its own promotion.
+pub(super) fn skip_schema_ids(
+    image: &MetadataImage,
+    registry: &RegistryState,
+    link: &LinkSettings,
+) -> Vec<MetadataRecord> {
+    let is_odd = image.cluster_id() < Some(&link.cluster_id);
     let mut highest = BTreeMap::from([(DEFAULT_CONTEXT, 0)]);
     for subject in registry.subjects() {
         let known = highest.entry(subject.context()).or_default();

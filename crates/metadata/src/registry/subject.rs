@@ -57,6 +57,13 @@ impl SubjectName {
         split(&self.0).map_or(&self.0, |(_, name)| name)
     }
 
+    /// The topic whose keys or values it describes, judging by its name.
+    pub fn topic(&self) -> Option<&str> {
+        let name = self.name();
+        name.strip_suffix("-value")
+            .or_else(|| name.strip_suffix("-key"))
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -353,7 +353,7 @@ pub fn redrive_topic_name(dead_letter_topic: &str, job: &str) -> String {
     }
 }
 
-/// Whether a change of this config needs the permissions of the job, but leaves the job with its user.
+/// Whether anybody who has the permissions of the job may change this config, and not only the job's user.
 pub fn keeps_job_user(name: &str) -> bool {
     [PUSH_SECRET, PUSH_PREVIOUS_SECRET, REDRIVE_TOPIC].contains(&name)
 }

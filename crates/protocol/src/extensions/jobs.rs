@@ -47,6 +47,13 @@ pub const MISSED: &str = "ottla.job.missed";
 /// partitions that it leads. The partitions of a redrive topic have the numbers of [`redrive_number`].
 pub const STATUS_PREFIX: &str = "ottla.job.status.";
 
+/// The config that names whose permissions a job has. The broker that receives a request checks and completes it.
+pub const JOB_PRINCIPAL: &str = "ottla.job.principal";
+/// The value of [`JOB_PRINCIPAL`] with which a client names itself.
+pub const OWN_USER: &str = "self";
+/// The user of a job whose real user is unknown. Such a job waits if the cluster has an authorizer.
+pub const NO_USER: &str = "Local:nobody";
+
 /// How the reason of a job begins that is paused because its topics are mirrors.
 pub const STANDS_BY: &str = "it stands by until";
 

@@ -152,7 +152,7 @@ fn in_object_store(kind: StateKind) -> Coverage {
 fn in_link(kind: StateKind) -> Coverage {
     match kind {
         StateKind::Topics | StateKind::Records => Whole,
-        StateKind::Schemas => Partly("With `--schemas`."),
+        StateKind::Schemas => Partly("From Ottla. From other sources with `--schemas`."),
         StateKind::Tenants | StateKind::Acls => Partly("With `--acls`."),
         StateKind::Users => {
             Partly("With `--acls`, a standby follows deletions and names missing users.")

@@ -12,7 +12,9 @@ use super::disk_report::DISK_REPORT_TAG;
 use super::growth::GROWTH_STATUS;
 use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
-use super::links::{LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX};
+use super::links::{
+    LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, TOPIC_STATUS_PREFIX,
+};
 use super::lookup::LOOKUP_TAG;
 use super::memory_report::MEMORY_REPORT_TAG;
 use super::placement::PLACEMENT_TAG;
@@ -67,6 +69,13 @@ pub const EXTENSIONS: &[Extension] = &[
         &[ApiKey::DescribeCluster],
         CONNECTION_REPORT_TAG,
     ),
+    Extension {
+        purpose: "The schemas that a link copies",
+        apis: &[ApiKey::DescribeCluster],
+        direction: Direction::Response,
+        carrier: Carrier::Tag(SCHEMAS_TAG),
+        permission: "Permission to read every subject",
+    },
     report(
         "The status of the object store, its backups and restores",
         &[ApiKey::DescribeLogDirs],

@@ -1,10 +1,14 @@
-//! DescribeCluster: the brokers and the controller, and on request the client connections of this broker.
+//! DescribeCluster: the brokers and the controller, and on request the client connections of this broker or the schemas.
+
+use std::sync::Arc;
 
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::schemas::export_for_link;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::connection_report::CONNECTION_REPORT_TAG;
+use ottla_protocol::extensions::links::SCHEMAS_TAG;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, StrBytes};
 
@@ -57,7 +61,18 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeClusterRequest) 
             response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
         }
     }
-    Access::open(Open::ToEverybody).now(response)
+    let Some(known) = request.unknown_tagged_fields.get(&SCHEMAS_TAG) else {
+        return Access::open(Open::ToEverybody).now(response);
+    };
+    let known = serde_json::from_slice(known).ok();
+    let exporting = export_for_link(Arc::clone(call.broker), Arc::clone(call.peer), known);
+    // The export checks the permissions on the subjects.
+    Access::open(Open::ToEverybody).later(async move {
+        match Box::pin(exporting).await {
+            Ok(json) => response.with_unknown_tagged_field(SCHEMAS_TAG, json.into()),
+            Err(code) => response.with_error_code(code.code()),
+        }
+    })
 }
 
 fn wrong_endpoints(call: RequestContext<'_>, asked: i8) -> DescribeClusterResponse {

@@ -35,7 +35,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: &DescribeLogDirsRequest)
         let text = "the broker does not understand the request: use the same version of Ottla as the broker";
         return access.now(response(ErrorCode::InvalidRequest, text.into()));
     };
-    let running = run_command(Arc::clone(call.broker), command);
+    let running = run_command(Arc::clone(call.broker), Arc::clone(call.peer), command);
     access.later(async move {
         match running.await {
             Ok(json) => response(ErrorCode::None, json),

@@ -129,12 +129,12 @@ pub(super) fn apply_changes(
                 if let ConfigAlteration::Update(changes) = &change {
                     links::authorize_mirror(call, changes.keys())?;
                 }
-                change = jobs::with_principal(call, &name, change)?;
+                jobs::settle_topic(call, &name, &mut change)?;
             }
             let mut job = None;
             if kind == ResourceType::Group {
                 tenants::authorize_dead_letters(call, &name, &change)?;
-                job = jobs::claim_group(call, &name, &mut change)?;
+                job = jobs::settle_group(call, &name, &mut change)?;
             }
             let resource = ConfigResourceId { kind, name };
             changes.push(PendingChange {

@@ -2,17 +2,17 @@
 
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_broker_state::jobs::{job_configs, secret_fingerprint};
-use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL, forwarding_targets};
-use ottla_metadata::image::{Configs, ResourceType};
-use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
+use ottla_broker_state::jobs::{JobPrincipal, JobResource, job_configs, secret_fingerprint};
+use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL};
+use ottla_metadata::image::Configs;
+use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, PUSH_SECRET_FINGERPRINT, TABLE_VIEW, TARGET_SCHEMAS, TEXT_BYTES_MAX,
     WORKER_LOG, defines_job, job_source, keeps_job_user, redrive_topic,
 };
 use ottla_protocol::extensions::jobs::{
-    FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, JobState, STANDS_BY, STATUS_PREFIX, forwarded_topic,
+    ID_PREFIX, JobState, STANDS_BY, STATUS_PREFIX, forwarded_topic,
 };
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -20,64 +20,39 @@ use ottla_protocol::messages::describe_configs_response::DescribeConfigsResource
 use super::entries::ConfigEntries;
 use super::resource::ConfigFailure;
 
-/// Adds the principal of the topic's job to a change that sets its targets.
-pub(super) fn with_principal(
+/// Checks a change of a topic's configs, and adds the user of its job.
+pub(super) fn settle_topic(
     call: RequestContext<'_>,
     topic: &str,
-    mut change: ConfigAlteration,
-) -> Result<ConfigAlteration, MetadataError> {
+    change: &mut ConfigAlteration,
+) -> Result<(), MetadataError> {
     let image = call.metadata_image();
     let current = image
         .topic(topic)
         .map(|it| it.configs.clone())
         .unwrap_or_default();
-    // The controller reports what else is wrong with the change.
-    let next = change
-        .applied_to(&current, ResourceType::Topic)
-        .unwrap_or_default();
-    match &mut change {
-        ConfigAlteration::Replace(configs) => {
-            call.check_config_names(configs.keys())?;
-            let claimed = call.claim_job(
-                topic,
-                &next,
-                forwarding_targets(&next).ne(forwarding_targets(&current)),
-            )?;
-            let principal = claimed.or_else(|| current.get(JOB_PRINCIPAL).cloned());
-            configs.extend(principal.map(|it| (JOB_PRINCIPAL.to_owned(), it)));
-        }
-        ConfigAlteration::Update(changes) => {
-            call.check_config_names(changes.keys())?;
-            let sets_targets = [FORWARD_TO, FORWARD_DEAD_TO]
-                .iter()
-                .any(|it| matches!(changes.get(*it), Some(KeyChange::Set(_))));
-            let claimed = call.claim_job(topic, &next, sets_targets)?;
-            changes.extend(claimed.map(|it| (JOB_PRINCIPAL.to_owned(), KeyChange::Set(it))));
-        }
-    }
-    Ok(change)
+    let client = call.job_client();
+    client
+        .settle(JobResource::Topic(topic), &current, change)
+        .map(drop)
 }
 
-/// Adds the principal to a change of a function or a push subscription. Returns the job's next configs in that case.
-pub(super) fn claim_group(
+/// The same for a group. Returns the next configs of its job if the change concerns the definition.
+pub(super) fn settle_group(
     call: RequestContext<'_>,
     group: &str,
     change: &mut ConfigAlteration,
 ) -> Result<Option<Configs>, MetadataError> {
-    match change {
-        ConfigAlteration::Replace(configs) => call.check_config_names(configs.keys())?,
-        ConfigAlteration::Update(changes) => call.check_config_names(changes.keys())?,
-    }
+    let current = job_configs(&call.metadata_image(), group)
+        .cloned()
+        .unwrap_or_default();
+    let next = call
+        .job_client()
+        .settle(JobResource::Group(group), &current, change)?;
     if !group.starts_with(ID_PREFIX) || !change.concerns(|it| defines_job(it) || keeps_job_user(it))
     {
         return Ok(None);
     }
-    let current = job_configs(&call.metadata_image(), group)
-        .cloned()
-        .unwrap_or_default();
-    let mut next = change.applied_to(&current, ResourceType::Group)?;
-    // This broker may not know of the job yet, so the principal is set in any case.
-    let (name, principal) = (JOB_PRINCIPAL.to_owned(), call.claim_defined_job(&next)?);
     if let Some(topic) = redrive_topic(&next).filter(|it| redrive_topic(&current) != Some(it))
         && !call.is_authorized(Operation::Read, AclResource::Topic(topic))
     {
@@ -87,14 +62,6 @@ pub(super) fn claim_group(
             ErrorCode::TopicAuthorizationFailed,
             text,
         ));
-    }
-    if !change.concerns(|it| defines_job(it) && !keeps_job_user(it)) {
-        return Ok(job_source(&next).is_some().then_some(next));
-    }
-    next.insert(name.clone(), principal.clone());
-    match change {
-        ConfigAlteration::Replace(configs) => _ = configs.insert(name, principal),
-        ConfigAlteration::Update(changes) => _ = changes.insert(name, KeyChange::Set(principal)),
     }
     Ok(job_source(&next).is_some().then_some(next))
 }
@@ -111,13 +78,14 @@ pub(super) fn status_entries(
     let chosen = [DEFAULT_FORMAT, TARGET_SCHEMAS].into_iter();
     let chosen =
         chosen.filter_map(|name| Some(read_only(name.to_owned(), configs.get(name)?.clone())));
-    // A link gives the copy of a job the same user, and compares the secrets.
+    // Links and backups give the copy of a job the same user, and links compare the secrets.
     let image = call.metadata_image();
     let waiting = forwarded_topic(group).and_then(|it| image.topic(it));
-    let principal = waiting
-        .map_or(configs, |it| &it.configs)
-        .get(JOB_PRINCIPAL)
-        .cloned();
+    let principal = match waiting {
+        Some(topic) => (topic.configs.get(JOB_PRINCIPAL))
+            .and_then(|it| Some(JobPrincipal::of_topic(it, &topic.configs)?.encode())),
+        None => configs.get(JOB_PRINCIPAL).cloned(),
+    };
     let for_links = [
         (JOB_PRINCIPAL, principal),
         (PUSH_SECRET_FINGERPRINT, secret_fingerprint(configs)),

@@ -195,13 +195,15 @@ fn with_job_principal(
     call: RequestContext<'_>,
     mut topic: TopicSpec,
 ) -> Result<TopicSpec, MetadataError> {
-    call.check_config_names(topic.configs.iter().map(|it| &it.0))?;
     crate::handlers::configs::links::authorize_mirror(call, topic.configs.iter().map(|it| &it.0))?;
     let configs = topic
         .configs
         .iter()
         .filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-    let claimed = call.claim_job(&topic.name, &configs.collect(), true)?;
+    let claimed = call
+        .job_client()
+        .user_of_new_topic(&topic.name, configs.collect())?;
+    topic.configs.retain(|it| it.0 != JOB_PRINCIPAL);
     topic
         .configs
         .extend(claimed.map(|it| (JOB_PRINCIPAL.to_owned(), Some(it))));

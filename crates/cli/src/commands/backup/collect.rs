@@ -1,7 +1,9 @@
 //! Reads the manifest from a cluster. What cannot be read fails the backup, unless it is skipped.
 
 use futures::{StreamExt, TryStreamExt};
-use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource, GroupListing, SHARE_GROUP};
+use ottla_client::admin::{
+    ConfigEntry, ConfigResource, ConfigSource, GroupListing, Job, SHARE_GROUP,
+};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
@@ -69,6 +71,10 @@ pub(super) async fn collect(
                 "{error}; use --skip {name} to omit this part of the backup"
             ))
         })?;
+    }
+    for group in manifest.jobs().iter().map(Job::group) {
+        let user = client.admin().job_user(&group).await?;
+        manifest.job_users.extend(user.map(|it| (group, it)));
     }
     let is_foreign = |it: &BackedUpOffset| !owned.has_topic(&it.topic);
     let readers = manifest

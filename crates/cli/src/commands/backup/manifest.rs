@@ -43,6 +43,9 @@ pub(in crate::commands) struct BackupManifest {
     /// The configs of each tenant and namespace.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::commands) tenants: BTreeMap<String, ConfigValues>,
+    /// The user of each job, by the job's group. Older backups have none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(in crate::commands) job_users: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]

@@ -3,6 +3,7 @@
 //! - `run`: the subcommands of `ottla job`, and finding a job by its name;
 //! - `show`: list and describe;
 //! - `change`: pause, resume, skip and delete;
+//! - `transfer`: give a job another user;
 //! - `logs`: the output of a function;
 //! - `definition`: what creating a function and creating a push subscription have in common;
 //! - `retry`: create the topics for the retries of a group.
@@ -13,6 +14,7 @@ mod logs;
 mod retry;
 mod run;
 mod show;
+mod transfer;
 
 pub(crate) use retry::RetryCommand;
 pub(crate) use run::{JobArgs, JobCommand};

@@ -289,11 +289,11 @@ impl CreateRetryArgs {
                     .iter()
                     .filter(|(key, value)| found[name].configs.get(*key) != Some(value)),
             );
-            // Setting the target, even to the same value, gives the job the permissions of this user.
-            let changes = configs
-                .iter()
-                .filter(|it| changed.contains(it) || it.0 == FORWARD_TO);
-            let changes = Vec::from_iter(changes.map(|(key, value)| alteration(key, Some(value))));
+            let changes = Vec::from_iter(
+                changed
+                    .iter()
+                    .map(|&(key, value)| alteration(key, Some(value))),
+            );
             if !changes.is_empty() {
                 admin
                     .alter_configs(&ConfigResource::Topic(name.clone()), &changes, self.dry_run)

@@ -6,7 +6,7 @@ use ottla_client::admin::{Job, JobDescription};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{FORWARD_PREFIX, ID_PREFIX};
 
-use super::{change, logs, show};
+use super::{change, logs, show, transfer};
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -25,6 +25,7 @@ pub(crate) enum JobCommand {
     Skip(change::SkipRecordArgs),
     /// Print the recent output of a function's program on each broker
     Logs(JobArgs),
+    Transfer(transfer::TransferJobArgs),
     Delete(change::DeleteJobArgs),
 }
 
@@ -48,6 +49,7 @@ impl JobCommand {
             JobCommand::Resume(job) => change::resume(job).await,
             JobCommand::Skip(command) => command.run().await,
             JobCommand::Logs(job) => logs::print(job).await,
+            JobCommand::Transfer(command) => command.run().await,
             JobCommand::Delete(command) => command.run().await,
         }
     }
@@ -84,7 +86,7 @@ impl JobArgs {
     }
 
     /// The ID of the job's group is accepted as its name too.
-    async fn open(&self) -> Result<(Client, Job), CommandError> {
+    pub(super) async fn open(&self) -> Result<(Client, Job), CommandError> {
         let client = self.connect.client_without_settings().await?;
         let name = self.name.strip_prefix(ID_PREFIX).unwrap_or(&self.name);
         if let Some(job) = client.admin().job(name).await? {

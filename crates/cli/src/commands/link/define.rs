@@ -106,11 +106,16 @@ struct LinkOptions {
     #[arg(long)]
     quotas: bool,
 
-    /// Copy schemas with their IDs from the topic _schemas; the registry here is read-only meanwhile
+    /// Copy all schemas, from the topic _schemas if the source has it, and make the registry here read-only [default: copy
+    /// those of an Ottla cluster beside the schemas that are here]
     #[arg(long)]
     schemas: bool,
 
-    /// Copy schemas from this HTTP port of an Ottla broker instead
+    /// Copy no schemas, because the mirrors need none
+    #[arg(long, conflicts_with_all = ["schemas", "source_registry"])]
+    no_schemas: bool,
+
+    /// Like --schemas, but read them from this HTTP port of an Ottla broker
     #[arg(long, value_name = "URL")]
     source_registry: Option<String>,
 
@@ -164,7 +169,8 @@ impl LinkOptions {
             (links::QUOTAS, flag(self.quotas)),
             (
                 links::SCHEMAS,
-                flag(self.schemas || self.source_registry.is_some()),
+                flag(self.schemas || self.source_registry.is_some())
+                    .or_else(|| self.no_schemas.then(|| "false".to_owned())),
             ),
             (
                 links::REGISTRY_URL,

@@ -52,6 +52,10 @@ pub(crate) struct FailoverArgs {
     #[command(flatten)]
     change: ChangeArgs,
 
+    /// Fail over even if the link could not copy the source's schemas
+    #[arg(long)]
+    accept_differences: bool,
+
     #[command(flatten)]
     confirm: ConfirmArgs,
 
@@ -92,9 +96,15 @@ impl FailoverArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (mut link, options) = (
             self.link.open(self.change.timeout).await?,
-            self.change.options(),
+            ChangeOptions {
+                accepts_differences: self.accept_differences,
+                ..self.change.options()
+            },
         );
         let mirrors = link.mirrors(&options.topics)?;
+        if !mirrors.is_empty() {
+            link.check_failover(&options)?;
+        }
         show_lag(&link.now, &mirrors)?;
         let report = link.now.report.clone().unwrap_or_default();
         describe_offsets(&report)

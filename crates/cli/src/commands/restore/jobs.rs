@@ -1,16 +1,19 @@
 //! Restores jobs. They come back paused, because the old cluster may have delivered more records after the backup.
 
-use ottla_client::admin::Job;
+use ottla_client::admin::{AlterConfigOp, ConfigResource, Job};
 use ottla_client::{Client, ClientError};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, PLACEMENT, job_source};
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
-use ottla_protocol::{Offset, ProducerEpoch};
+use ottla_protocol::extensions::jobs::{
+    EXPECTED_OFFSETS, ID_PREFIX, JOB_PRINCIPAL, MISSED, NO_USER, OWN_USER, PAUSED, is_job_config,
+};
+use ottla_protocol::{ErrorCode, Offset, ProducerEpoch};
 
 use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
 use crate::escape::escaped;
+use crate::failure::CommandError;
 
 /// Whether a topic config would change or reject the records that are restored.
 pub(super) fn acts_on_records(name: &str) -> bool {
@@ -45,7 +48,10 @@ pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
             return true;
         }
         // The offsets that it was to skip may change.
-        configs.retain(|name, _| name == PLACEMENT || !OPERATING_CONFIGS.contains(&name.as_str()));
+        configs.retain(|name, _| {
+            [PLACEMENT, MISSED].contains(&name.as_str())
+                || !OPERATING_CONFIGS.contains(&name.as_str())
+        });
         configs.insert(PAUSED.to_owned(), "true".to_owned());
         let source = job_source(configs);
         if let Some(topic) = source.filter(|_| !groups.contains(id)) {
@@ -57,6 +63,57 @@ pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
         }
         (source.is_some() || configs.contains_key(PLACEMENT)) && groups.contains(id)
     });
+}
+
+/// Adds the user of each job to its configs. The job that a restored topic already has is removed while the records are
+/// written, so it needs its user again too.
+pub(super) async fn add_users(
+    client: &Client,
+    manifest: &mut BackupManifest,
+    takes_over: bool,
+) -> Result<(), CommandError> {
+    let (admin, mut jobs, mut rejections) = (client.admin(), manifest.jobs(), Vec::new());
+    for live in admin.waiting_topics().await.unwrap_or_default() {
+        let is_restored = manifest.topics.iter().any(|it| *it.name == *live.topic);
+        if is_restored && jobs.iter().all(|it| it.name != live.name) {
+            let user = admin.job_user(&live.group()).await?;
+            manifest.job_users.extend(user.map(|it| (live.group(), it)));
+            jobs.push(live);
+        }
+    }
+    for job in jobs {
+        let (group, saved) = (job.group(), manifest.job_users.get(&job.group()));
+        let user = if takes_over {
+            OWN_USER
+        } else {
+            saved.map_or(NO_USER, String::as_str)
+        };
+        let naming = [AlterConfigOp::new(JOB_PRINCIPAL, Some(user))];
+        // The cluster checks whether this client may name the user before it finds that there is no such job yet.
+        let checked = admin
+            .alter_configs(&ConfigResource::Group(group.clone()), &naming, true)
+            .await;
+        if let Some(error) = checked
+            .err()
+            .filter(|it| it.code() != Some(ErrorCode::InvalidRequest))
+        {
+            rejections.push(error.to_string());
+        }
+        let configs = if job.kind == JobKind::Forward {
+            let topic = manifest.topics.iter_mut().find(|it| *it.name == *job.topic);
+            topic.map(|it| &mut it.configs)
+        } else {
+            manifest.group_configs.get_mut(&group)
+        };
+        if let Some(configs) = configs {
+            configs.insert(JOB_PRINCIPAL.to_owned(), user.to_owned());
+        }
+    }
+    if rejections.is_empty() {
+        return Ok(());
+    }
+    rejections.push("the jobs cannot be restored with their users: restore as a super user, or use --take-over-jobs to run them with your own permissions".to_owned());
+    Err(CommandError::rejected(&rejections))
 }
 
 /// The position in an offset of this group, if it is that of a job.

@@ -66,6 +66,10 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
     keep_expired: bool,
 
+    /// Make yourself the user of all restored jobs; without this, only a super user can restore the jobs of others
+    #[arg(long)]
+    take_over_jobs: bool,
+
     /// Number the records of each partition from 0, without gaps, and translate the group offsets
     #[arg(long)]
     renumber: bool,
@@ -163,6 +167,12 @@ impl RestoreArgs {
         if !self.resume {
             target::require_empty(client, &manifest, self.topic.is_empty()).await?;
         }
+        Box::pin(super::jobs::add_users(
+            client,
+            &mut manifest,
+            self.take_over_jobs,
+        ))
+        .await?;
         let marks_topics = topics::can_keep_offsets(client, &manifest.topics).await?;
         let keeps_offsets = marks_topics && !self.renumber && manifest.has_data;
         let contents = source.contents(&manifest, keeps_offsets)?;

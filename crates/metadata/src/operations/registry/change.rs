@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AlterRegistrySettings, DeleteVersions, ImportSchemas, RegisterSchema};
 use crate::image::MetadataImage;
+use crate::operations::links::skip_schema_ids;
 use crate::record::{MetadataRecord, REGISTRY_LEVEL, SchemaContextRecord};
 use crate::registry::{
     DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SubjectName, SubjectVersion,
@@ -74,17 +75,20 @@ impl AlterRegistry {
             return Ok((draft.records, outcome));
         }
         check_brokers_read_schemas(image)?;
-        let is_copying = |(name, it): &(&str, LinkSettings)| {
-            it.copies_schemas
-                && !it.is_primary
-                && !is_import
-                && !concerns_only_moved_subjects(image, name, &draft.records)
+        let is_copying = |(name, link): &(&str, LinkSettings)| {
+            !is_import && concerns_copied_subject(image, (*name, link), &draft.records)
         };
         if let Some((link, _)) = image.links().find(is_copying) {
             let message = format!(
-                "The registry is read-only while link {link} copies the schemas of another cluster."
+                "This subject is read-only while link {link} copies the schemas of another cluster: change it there."
             );
             return Err(RegistryError::new(RegistryErrorCode::NotPermitted, message));
+        }
+        // An import can raise the last ID to one of the source's block.
+        for (_, link) in image.links().filter(|it| is_import && !it.1.is_primary) {
+            for record in skip_schema_ids(image, &draft.state, &link) {
+                draft.append(record);
+            }
         }
         let size_bytes = draft.state.size_bytes();
         if size_bytes > self.size_bytes_max && size_bytes > image.registry().size_bytes() {
@@ -132,16 +136,16 @@ impl RegistryDraft {
     }
 }
 
-fn concerns_only_moved_subjects(
+fn concerns_copied_subject(
     image: &MetadataImage,
-    link: &str,
+    link: (&str, &LinkSettings),
     records: &[MetadataRecord],
 ) -> bool {
-    records.iter().all(|record| match record {
-        MetadataRecord::SubjectVersion(it) => image.has_subject_moved(link, &it.subject),
-        MetadataRecord::RegistrySetting(it) => image.has_subject_moved(link, &it.scope),
+    records.iter().any(|record| match record {
+        MetadataRecord::SubjectVersion(it) => image.is_subject_copied(link, &it.subject),
+        MetadataRecord::RegistrySetting(it) => image.is_subject_copied(link, &it.scope),
         // A schema is added with its version.
-        _ => true,
+        _ => false,
     })
 }
 

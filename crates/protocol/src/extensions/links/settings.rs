@@ -40,10 +40,20 @@ pub const REQUEST: &str = "request";
 pub const MADE_PREFIX: &str = "made.";
 /// Followed by the group of a job: the link owns the job, which therefore does not run while its topic is a mirror.
 pub const MADE_JOB_PREFIX: &str = "made.job.";
+/// Followed by a subject that the link has copied.
+pub const MADE_SUBJECT_PREFIX: &str = "made.subject.";
 /// The source has a link back, and one of the two has been the primary.
 pub const IS_PAIRED: &str = "made.pair";
 /// This cluster is the primary, or was, and the link has not yet taken over what it had.
 pub const WAS_PRIMARY: &str = "made.primary";
+
+/// The values of a [`schema_id_note`].
+pub const SAME_SCHEMA: &str = "same";
+pub const OTHER_SCHEMA: &str = "other";
+
+/// The tagged field of DescribeCluster in which a link reads the schema registry of its source. The request has the version
+/// that the link knows, or `null`. The response has the current version and, if that is another one, the schemas. Both are JSON.
+pub const SCHEMAS_TAG: i32 = 10_001;
 
 pub const PRIMARY: &str = "primary";
 pub const STANDBY: &str = "standby";
@@ -79,7 +89,9 @@ pub struct LinkSettings {
     pub prefix: String,
     pub copies_acls: bool,
     pub copies_quotas: bool,
-    pub copies_schemas: bool,
+    /// By default, a link copies the schemas of an Ottla cluster beside those that are here. With `true`, it also copies those of
+    /// other sources, and has the registry to itself.
+    pub schemas: Option<bool>,
     pub registry_url: Option<String>,
     pub has_own_retention: bool,
     /// Whether a mirror is set aside when its source topic is deleted. By default, that is so on a standby.
@@ -141,7 +153,7 @@ impl LinkSettings {
             PREFIX => self.prefix = text.to_owned(),
             ACLS => self.copies_acls = choice("false", "true")?,
             QUOTAS => self.copies_quotas = choice("false", "true")?,
-            SCHEMAS => self.copies_schemas = choice("false", "true")?,
+            SCHEMAS => self.schemas = Some(choice("false", "true")?),
             REGISTRY_URL if text.contains('@') => {
                 return Err(format!("{name} must not contain credentials"));
             }
@@ -186,11 +198,15 @@ impl LinkSettings {
             format!(
                 "a link with a {PREFIX} cannot have {GROUPS}, {ACLS} or {STANDBY_LISTENERS}, because clients cannot move to topics with other names"
             )
-        } else if self.registry_url.is_some() && !self.copies_schemas {
+        } else if self.registry_url.is_some() && self.schemas != Some(true) {
             format!("{REGISTRY_URL} has no effect without {SCHEMAS}=true: set or remove both")
         } else {
             return Ok(());
         })
+    }
+
+    pub fn copies_schemas(&self) -> bool {
+        self.schemas != Some(false)
     }
 
     /// Names that begin with two underscores are those of internal topics.
@@ -207,6 +223,11 @@ impl LinkSettings {
     pub fn source_name<'a>(&self, mirror: &'a str) -> &'a str {
         mirror.strip_prefix(self.prefix.as_str()).unwrap_or(mirror)
     }
+}
+
+/// The note that says whether an ID stands for the same schema here as in the source. An ID that the link has copied has none.
+pub fn schema_id_note(context: &str, id: i32) -> String {
+    format!("{MADE_PREFIX}id.{context} {id}")
 }
 
 /// # Errors
@@ -231,6 +252,11 @@ fn is_name(text: &str) -> bool {
 /// Whether a topic config belongs to a mirror. Such configs are not copied to other topics.
 pub fn is_mirror_config(name: &str) -> bool {
     name.starts_with(MIRROR)
+}
+
+/// Whether a topic config means nothing without its link. [`SET_ASIDE`] still decides who may read the topic.
+pub fn needs_link(name: &str) -> bool {
+    is_mirror_config(name) && name != SET_ASIDE
 }
 
 /// Whether a config of a link says how to authenticate or encrypt.

@@ -167,6 +167,8 @@ pub enum Remedy {
     Rejoin,
     /// The operator chooses between the offsets of the source and those here.
     ChooseOffsets,
+    /// Records name schemas that this cluster lacks, so that even a failover needs the operator's consent.
+    CopySchemas,
     #[serde(other)]
     Other,
 }
