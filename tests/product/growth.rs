@@ -424,18 +424,20 @@ fn commands_during_hold() {
     let _member = Member::join(&site);
     site.run("topic grow t");
     let file = folder.path().join("t.backup");
-    site.run(&format!(
-        "backup {} --data --topic t --skip schemas",
+    let backup = format!(
+        "backup {} --data --topic t --skip schemas --timeout 200ms",
         file.display()
-    ))
-    .expect_error_text("while their topic was growing: t-1");
+    );
+    site.expect_error("topic clone t c", "held partitions");
+    site.expect_error(&backup, "are held while their topic grows");
+    assert!(!file.exists());
+    site.run(&format!("{backup} --accept-loss"))
+        .expect_error_text("while their topic was growing: t-1");
     site.run(&format!(
         "restore {} --topic t --as copy --dry-run",
         file.display()
     ))
     .expect_error_text("while their topic was growing");
-    site.run("topic clone t c")
-        .expect_error_text("held partitions");
     site.expect_error(
         "topic trim t --before latest --yes",
         "while the partition is held",

@@ -86,20 +86,22 @@ pub(crate) fn span(range: &Range<Offset>) -> u64 {
 }
 
 /// Visits the batches in the ranges, in order within each partition. `countdown` counts offsets. Records that
-/// retention deletes before they are read are passed over with a message.
+/// retention deletes before they are read are passed over with a message. Returns the offset at which each such partition
+/// was continued.
 pub(crate) async fn scan(
     client: &Client,
     mut left: OffsetRanges,
     countdown: &mut Countdown,
     mut visit: impl FnMut(ScannedBatch) -> Result<(), CommandError>,
-) -> Result<(), CommandError> {
+) -> Result<BTreeMap<TopicPartition, Offset>, CommandError> {
+    let mut deleted = BTreeMap::new();
     loop {
         left.retain(|_, range| !range.is_empty());
         if left.is_empty() {
-            return Ok(());
+            return Ok(deleted);
         }
         let Some(overtaken) = read(client, &mut left, countdown, &mut visit).await? else {
-            return Ok(());
+            return Ok(deleted);
         };
         let partitions: Vec<TopicPartition> = left.keys().cloned().collect();
         let starts = offsets(client, &partitions, OffsetSpec::Earliest, ISOLATION).await?;
@@ -116,6 +118,7 @@ pub(crate) async fn scan(
                 );
                 countdown.add(span(&(range.start..start)));
                 range.start = start;
+                deleted.insert(partition.clone(), start);
             }
         }
     }

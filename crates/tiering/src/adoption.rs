@@ -52,24 +52,42 @@ pub async fn check_segments(
     })
 }
 
-/// Checks whether the partition's backup in the store has records that its log lacks.
+/// Checks the objects of the partition's current and kept backups, and whether the current one has records that the log lacks.
 pub async fn check_backup(store: &Store, partition: &Partition) -> io::Result<SegmentCheck> {
-    let newest = match BackupDirectory::of(partition.log())
-        .read_newest(store)
-        .await
-    {
-        // The leader replaces a damaged manifest with a full copy.
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
-        newest => newest?.filter(|_| !partition.is_half_restored()),
-    };
+    let directory = BackupDirectory::of(partition.log());
     let mut check = SegmentCheck {
         log_end: partition.watermarks().high_watermark,
         ..SegmentCheck::default()
     };
-    if let Some(manifest) = newest
-        && !manifest.is_continued_by(partition).await?
-    {
-        check.newer_end = Some(manifest.end);
+    let newest = match directory.read_newest(store).await {
+        Ok(Some(newest)) => newest,
+        Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
+        Err(_) => {
+            let path = directory.path();
+            check.missing.push(format!("the newest manifest in {path}"));
+            return Ok(check);
+        }
+        Ok(None) => return Ok(check),
+    };
+    if !partition.is_half_restored() && !newest.is_continued_by(partition).await? {
+        check.newer_end = Some(newest.end);
+    }
+    let mut manifests = Vec::new();
+    for &number in &newest.kept {
+        match directory.read_kept(store, number).await {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                check.missing.push(directory.manifest_key(number));
+            }
+            kept => manifests.push(kept?),
+        }
+    }
+    manifests.push(newest);
+    for manifest in manifests {
+        let damaged = manifest
+            .damaged_objects(store, directory.partition, false)
+            .await?;
+        check.missing.extend(damaged.into_iter().map(|it| it.key));
+        check.checked += manifest.objects.len();
     }
     Ok(check)
 }

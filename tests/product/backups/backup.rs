@@ -251,7 +251,11 @@ fn gaps(shared: &BrokerProcess) {
     let directory = tempfile::tempdir().expect("there is room for a folder");
     let file = directory.path().join("gaps.backup");
     let omitted = "lacks the later records: gaps-0 (";
-    ottla_line(source, "backup --data")
+    ottla_line(source, "backup --timeout 200ms")
+        .arg(&file)
+        .fail()
+        .expect_error_text("have an open transaction");
+    ottla_line(source, "backup --timeout 0s --accept-loss")
         .arg(&file)
         .succeed()
         .expect_error_text(omitted);

@@ -4,10 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ottla_tests::client::end_offsets;
+use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
-use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, idle_member};
+use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, idle_member, standalone_cases};
 use tempfile::TempDir;
 
+use crate::product::common::link_site::{settings, start};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{
     create_topic_with, expect_usage_error, json_lines, json_of, offline, ottla_line, own_broker,
@@ -32,6 +34,11 @@ pub(crate) fn add(suite: &mut Suite) {
             beside,
         )
         .case("an_interrupted_backup_leaves_no_file", interrupted);
+    standalone_cases!(suite;
+        a_backup_waits_for_open_transactions_but_not_for_later_ones,
+        a_backup_fails_if_the_backlog_of_a_job_is_deleted_under_it,
+        acls_protect_the_records_while_they_are_restored,
+    );
 }
 
 const LONG: Duration = Duration::from_secs(60);
@@ -301,4 +308,106 @@ fn interrupted(_: &BrokerProcess) {
         running.log()
     );
     assert!(files() == 2 && std::fs::read(&backup.file).is_ok_and(|after| after == before));
+}
+
+fn a_backup_waits_for_open_transactions_but_not_for_later_ones() {
+    let ((_broker, site), directory) = (
+        start(settings()),
+        tempfile::tempdir().expect("there is room"),
+    );
+    site.run("topic create orders");
+    let access = RecordAccess::at(&site.0);
+    let begin = |id| {
+        access.runtime.block_on(async {
+            let mut producer =
+                TestTransactionalProducer::begin(&access.client, id, "orders", 0).await;
+            producer.write(1, id.as_bytes()).await;
+            producer
+        })
+    };
+    let mut first = begin("first");
+    site.run("produce orders --value acknowledged");
+    let file = directory.path().join("orders.backup");
+    let backup = site.tool("backup --skip schemas").arg(&file);
+    let mut running = backup
+        .spawn(&directory.path().join("log"))
+        .expect("it starts");
+    until("it notices the transaction", LONG, || {
+        running.log().contains("open transaction").then_some(())
+    });
+    let _later = begin("later");
+    access.runtime.block_on(first.end(true));
+    assert_eq!(running.wait(LONG).and_then(|it| it.code()), Some(0));
+    offline(&["dump", "--records"])
+        .arg(&file)
+        .succeed()
+        .expect_text("acknowledged");
+}
+
+fn a_backup_fails_if_the_backlog_of_a_job_is_deleted_under_it() {
+    let ((broker, site), directory) = (
+        start(settings()),
+        tempfile::tempdir().expect("there is room"),
+    );
+    site.run("topic create out");
+    site.run("topic create later -c ottla.forward.to=out -c retention.ms=1");
+    site.tool("produce later --delay 1h").stdin("1\n").succeed();
+    create_topic_with(&broker, "orders", 1, "1\n");
+    site.run("function create copy --topic orders --to out --jq . --from earliest");
+    site.run("job pause copy");
+    site.tool("produce orders").stdin(many_lines()).succeed();
+    site.run("quota set --client-id slow --consumer-byte-rate 64K");
+    let file = directory.path().join("orders.backup");
+    let backup = site
+        .tool("backup --skip schemas -X client.id=slow")
+        .arg(&file);
+    let mut running = backup
+        .spawn(&directory.path().join("log"))
+        .expect("it starts");
+    until("it writes", LONG, || {
+        (directory.path().read_dir().ok()?.count() == 2).then_some(())
+    });
+    site.run("topic trim orders --before latest --yes");
+    site.run("quota set --client-id slow --consumer-byte-rate 1G");
+    let code = running.wait(LONG).and_then(|it| it.code());
+    let log = running.log();
+    assert!(
+        code == Some(1) && log.contains("job copy had not finished"),
+        "{log}"
+    );
+    // Neither an earlier deletion nor a short retention is a reason to fail.
+    site.tool("backup --skip schemas").arg(&file).succeed();
+}
+
+fn acls_protect_the_records_while_they_are_restored() {
+    let open = || {
+        let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+        settings()
+            .with("authorizer.class.name", authorizer)
+            .with("allow.everyone.if.no.acl.found", "true")
+    };
+    let unrestricted = || start(open().with("super.users", "User:ANONYMOUS"));
+    let ((source, old), directory) = (unrestricted(), tempfile::tempdir().expect("there is room"));
+    create_topic_with(&source, "orders", 1, &many_lines());
+    old.run("acl create --allow User:ann --operation read --topic orders");
+    let file = directory.path().join("orders.backup");
+    old.tool("backup --skip schemas").arg(&file).succeed();
+
+    let (_target, new) = unrestricted();
+    new.run("quota set --client-id slow --producer-byte-rate 64K");
+    let restore = new.tool("restore -X client.id=slow").arg(&file);
+    let _running = restore
+        .spawn(&directory.path().join("log"))
+        .expect("it starts");
+    new.wait_for("topic list", "orders");
+    new.run("acl list").expect_text("User:ann");
+
+    let (_target, new) = start(open());
+    new.tool("restore")
+        .arg(&file)
+        .fail()
+        .expect_error_text("would deny you WRITE on topic orders");
+    for list in ["acl list", "topic list"] {
+        assert!(!new.run(list).stdout.contains("orders"));
+    }
 }

@@ -4,17 +4,20 @@ use ottla_client::ProducerRecord;
 use ottla_client::admin::ConfigResource;
 use ottla_tests::ports::free_port;
 use ottla_tests::registry::{RegistryClient, avro_record};
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, folders, standalone_cases};
+use ottla_tests::{
+    BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, folders, standalone_cases,
+};
 use serde_json::json;
 
 use crate::product::common::records::RecordAccess;
-use crate::product::common::run::{create_topic_with, json_lines, json_of, ottla_line};
+use crate::product::common::run::{create_topic_with, json_lines, json_of, ottla_at, ottla_line};
 use crate::product::common::tiered_topic::{DirectoryStore, eventually};
 
 pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         no_setting_rejects_or_deletes_restored_records,
         schemas_are_restored_from_and_to_the_right_registry,
+        a_restore_does_not_lower_the_minimum_of_replicas,
     );
 }
 
@@ -169,4 +172,24 @@ fn schemas_are_restored_from_and_to_the_right_registry() {
         .expect_error_text("other-value already has schema ID 1");
     run(source, "restore --topic prices --as monday").succeed();
     assert_eq!(old.get("/subjects/monday-value/versions/1")["id"], 2);
+}
+
+fn a_restore_does_not_lower_the_minimum_of_replicas() {
+    let source = start(BrokerSettings::quick().with("min.insync.replicas", "3"));
+    ottla_line(&source, "topic create orders").succeed();
+    let directory = tempfile::tempdir().expect("there is room for a directory");
+    let file = directory.path().join("orders.backup");
+    ottla_line(&source, "backup --skip schemas")
+        .arg(&file)
+        .succeed();
+    let target = ClusterProcesses::start(2, BrokerSettings::quick()).expect("they start");
+    let at = target.bootstrap();
+    ottla_at(&at, "restore --replication-factor 2")
+        .arg(&file)
+        .succeed()
+        .expect_error_text("orders (min.insync.replicas=2)");
+    let new = RecordAccess::at(&at);
+    eventually("the topic has the config", || {
+        effective(&new, "orders", "min.insync.replicas") == "2"
+    });
 }

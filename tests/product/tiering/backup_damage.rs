@@ -166,6 +166,16 @@ fn kept() {
     wait_for_finding(&broker, "store-backup-kept", "t-0");
     run(&broker, "store restore-topic t --as newest --yes");
     TestTopic::existing(&topic.at, "newest").expect((0..100).chain(1_000..1_100));
+    run(&broker, "store pause --yes");
+    let aside = store.0.path().join("aside");
+    for object in backup_files(&store, ".segment") {
+        fs::rename(&object, &aside).expect("it is there");
+        ottla_line(&broker, "store adopt --yes")
+            .fail()
+            .expect_text(name_of(&object));
+        fs::rename(&aside, &object).expect("it is there");
+    }
+    run(&broker, "store adopt --yes");
     run(&broker, "store restore-topic t --as earlier --yes --kept");
     TestTopic::existing(&topic.at, "earlier").expect(0..200);
     ottla_line(&broker, "store prune --topic typo --yes")

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 
 use super::collect::offsets_of;
 use super::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
-use super::ranges;
+use super::ranges::{self, RecordWait};
 use crate::failure::CommandError;
 use crate::scan::{self, OffsetRanges};
 
@@ -64,6 +64,7 @@ fn transaction_of(committed: &CommittedOffset) -> Option<(i64, i16)> {
 pub(super) async fn choose_ranges(
     client: &Client,
     manifest: &mut BackupManifest,
+    wait: RecordWait,
 ) -> Result<(OffsetRanges, LastTransactions), CommandError> {
     let (pushes, mut jobs): (Vec<_>, Vec<_>) = manifest
         .jobs()
@@ -103,14 +104,16 @@ pub(super) async fn choose_ranges(
             .flat_map(Job::written_topics)
             .flat_map(partitions_of),
     );
-    let deadline = Instant::now() + WAIT_MAX;
+    let mut deadline = Instant::now() + WAIT_MAX;
     loop {
         let positions = read_positions(client, &sources).await?;
         let last = LastTransactions::of(&positions);
         while has_open_transaction(client, &targets, &last).await? {
             pause(deadline).await?;
         }
-        let ranges = ranges::choose(client, &mut manifest.topics).await?;
+        let began = Instant::now();
+        let ranges = ranges::choose(client, manifest, wait).await?;
+        deadline += began.elapsed();
         // The batches of a job that has got a new producer ID meanwhile could not be recognized.
         let later = LastTransactions::of(&read_positions(client, &sources).await?);
         if later.0.keys().all(|it| last.0.contains_key(it)) {

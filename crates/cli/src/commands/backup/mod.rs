@@ -15,6 +15,7 @@ pub(super) mod collect;
 pub(super) mod file;
 mod jobs;
 pub(super) mod manifest;
+mod overtaken;
 pub(super) mod permissions;
 mod ranges;
 pub(super) mod registry;

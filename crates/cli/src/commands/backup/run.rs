@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use ottla_client::Client;
@@ -17,7 +18,9 @@ use super::collect::collect;
 use super::file::BackupWriter;
 use super::jobs::{self, LastTransactions};
 use super::manifest::{BackupManifest, BackupPart, HELD_RECORDS, OMITTED_RECORDS};
+use super::overtaken::ReadTopic;
 use super::permissions::{NeededResource, denied};
+use super::ranges::RecordWait;
 use super::{registry, size};
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
@@ -28,11 +31,12 @@ use crate::output::Output;
 use crate::own_tenants::own_tenants;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
+use crate::times::parse_duration;
 
 /// Back up topics with their records, configs, schemas, group offsets, ACLs, users and quotas to a file
 ///
 /// This command works with any Kafka cluster, and clients can keep running. The backup contains
-/// the records that were committed when it started, up to the first open transaction of each partition. It includes
+/// the records that were committed when it started, so it waits for the transactions that were open then. It includes
 /// only what your user has permission to see, and no passwords, because brokers never return them. The file is written
 /// under a temporary name and renamed when it is complete and synced to disk. Use `ottla dump` to inspect and verify
 /// a backup, and `ottla restore` to restore it.
@@ -62,6 +66,14 @@ pub(crate) struct BackupArgs {
     /// The URL of any broker's HTTP port, used to reach the schema registry [default: the address that the brokers report]
     #[arg(long, value_name = "URL")]
     registry: Option<String>,
+
+    /// How long to wait for open transactions, and for partitions that are held while their topic grows
+    #[arg(long, value_name = "DURATION", default_value = "75s", value_parser = parse_duration)]
+    timeout: Duration,
+
+    /// After the timeout, write the backup without the records that cannot be read yet
+    #[arg(long)]
+    accept_loss: bool,
 
     /// Replace the file if it exists
     #[arg(long)]
@@ -100,7 +112,7 @@ impl BackupArgs {
         };
         // After the groups' offsets, so that none of them is beyond the records.
         let (ranges, last) = if self.data {
-            Box::pin(jobs::choose_ranges(&client, &mut manifest)).await?
+            Box::pin(jobs::choose_ranges(&client, &mut manifest, self.wait())).await?
         } else {
             manifest.groups.retain(|it| !it.id.starts_with(ID_PREFIX));
             Default::default()
@@ -176,6 +188,13 @@ impl BackupArgs {
         Ok(())
     }
 
+    fn wait(&self) -> RecordWait {
+        RecordWait {
+            timeout: self.timeout,
+            accepts_loss: self.accept_loss,
+        }
+    }
+
     /// Returns the file's size.
     async fn write_or_remove(
         &self,
@@ -212,22 +231,23 @@ impl BackupArgs {
         let mut writer = BackupWriter::new(BufWriter::with_capacity(256 * 1024, &file), manifest)
             .map_err(in_file)?;
         let mut countdown = Countdown::start("backing up", ranges.values().map(scan::span).sum());
-        let ranges = Vec::from_iter(ranges);
+        let (ranges, jobs) = (Vec::from_iter(ranges), manifest.jobs());
         for of_topic in ranges.chunk_by(|(one, _), (next, _)| one.topic == next.topic) {
+            let mut read = ReadTopic::new(of_topic.iter().cloned().collect());
+            let left = read.ranges.clone();
             let visit = |it: ScannedBatch| {
+                read.count(&it);
                 if last.includes(&it.batch.header) {
                     writer.write(&it).map_err(in_file)
                 } else {
                     Ok(())
                 }
             };
-            scan::scan(
-                client,
-                of_topic.iter().cloned().collect(),
-                &mut countdown,
-                visit,
-            )
-            .await?;
+            let deleted = scan::scan(client, left, &mut countdown, visit).await?;
+            for job in jobs.iter().filter(|it| it.topic == of_topic[0].0.topic) {
+                read.require_backlog(client, manifest, job, &deleted)
+                    .await?;
+            }
         }
         let finish = || {
             writer.finish()?;

@@ -1,8 +1,8 @@
 //! The steps of a restore, and a check for each of them.
 //!
-//! The cluster's defaults and the schemas come first, because topics and records depend on them. Topics get their
-//! final configs when records and offsets are complete. Quotas and ACLs come last, because they may slow down or shut
-//! out whoever restores.
+//! The ACLs that protect the records come first. The cluster's defaults and the schemas follow, because topics and records
+//! depend on them. Topics get their final configs when records and offsets are complete. Quotas and the other ACLs come
+//! last, because they may slow down or shut out whoever restores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,12 +100,33 @@ impl RestorePlan {
         needed
     }
 
+    /// Only the cluster knows the user's name and groups, so the ACLs are tried out, and removed if they shut the user out.
+    async fn protect_records(&self, client: &Client) -> Result<(), CommandError> {
+        let created = rest::acls_of_records(client, &self.manifest).await?;
+        if created.is_empty() {
+            return Ok(());
+        }
+        let jobs = self.manifest.jobs();
+        let mut needed = self.permissions(&jobs);
+        needed.retain(|it| matches!(it.1, NeededResource::Topic(_)));
+        let missing = denied(client, needed).await;
+        if missing.is_empty() {
+            return Ok(());
+        }
+        rest::delete_acls(client, created).await?;
+        Err(CommandError::failed(format!(
+            "the backup's ACLs must be in place before its records, but they would deny you {}: restore as a super user",
+            some_of(&missing)
+        )))
+    }
+
     pub(super) async fn execute(
         &self,
         client: &Client,
         source: RestoreSource<'_>,
     ) -> Result<(), CommandError> {
         let manifest = &self.manifest;
+        self.protect_records(client).await?;
         rest::cluster_configs(client, manifest, false, false).await?;
         if let Some(schemas) = &self.schemas {
             schemas.run().await?;

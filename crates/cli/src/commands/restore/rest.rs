@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use ottla_client::admin::{
-    AclBinding, CommittedOffset, ConfigResource, PasswordChange, QuotaChange, QuotaEntityParts,
-    SHARE_GROUP, ScramAlteration,
+    AclBinding, AclBindingFilter, CommittedOffset, ConfigResource, PasswordChange, QuotaChange,
+    QuotaEntityParts, SHARE_GROUP, ScramAlteration,
 };
 use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_metadata::acl::{ROLE_PREFIX, ResourceType};
 use ottla_metadata::policy::is_cluster_policy;
 use ottla_protocol::extensions::tenants::parent_of;
 use ottla_protocol::{ErrorCode, Offset};
@@ -281,8 +282,57 @@ pub(super) async fn users(
         .collect()
 }
 
-/// In one request: the first of them can shut out whoever restores.
+/// Creates the ACLs that decide who may read the records: those of topics, and the members of roles. Returns the new ones.
+pub(super) async fn acls_of_records(
+    client: &Client,
+    manifest: &BackupManifest,
+) -> Result<Vec<AclBinding>, ClientError> {
+    let mut acls = bindings(manifest);
+    acls.retain(|it| {
+        it.resource_type == ResourceType::Topic.code()
+            || it.resource_type == ResourceType::User.code()
+                && it.resource_name.starts_with(ROLE_PREFIX)
+    });
+    if !acls.is_empty() {
+        let present = client.admin().describe_acls().await?;
+        acls.retain(|it| !present.contains(it));
+    }
+    create_acls(client, &acls).await?;
+    Ok(acls)
+}
+
+pub(super) async fn delete_acls(client: &Client, acls: Vec<AclBinding>) -> Result<(), ClientError> {
+    let filters = acls.into_iter().map(|acl| AclBindingFilter {
+        resource_type: acl.resource_type,
+        pattern_type: acl.pattern_type,
+        resource_name: Some(acl.resource_name),
+        principal: Some(acl.principal),
+        host: Some(acl.host),
+        operation: acl.operation,
+        permission: acl.permission,
+    });
+    let deleted = client.admin().delete_acls(&Vec::from_iter(filters)).await?;
+    deleted.into_iter().try_for_each(|it| it.map(drop))
+}
+
 pub(super) async fn acls(client: &Client, manifest: &BackupManifest) -> Result<(), ClientError> {
+    create_acls(client, &bindings(manifest)).await
+}
+
+/// In one request: the first of them can shut out whoever restores.
+async fn create_acls(client: &Client, acls: &[AclBinding]) -> Result<(), ClientError> {
+    if acls.is_empty() {
+        return Ok(());
+    }
+    client
+        .admin()
+        .create_acls(acls)
+        .await?
+        .into_iter()
+        .collect()
+}
+
+fn bindings(manifest: &BackupManifest) -> Vec<AclBinding> {
     let acls = manifest.acls.iter().cloned().map(|acl| AclBinding {
         resource_type: acl.resource_type,
         pattern_type: acl.pattern_type,
@@ -292,13 +342,5 @@ pub(super) async fn acls(client: &Client, manifest: &BackupManifest) -> Result<(
         operation: acl.operation,
         permission: acl.permission,
     });
-    match &acls.collect::<Vec<_>>()[..] {
-        [] => Ok(()),
-        acls => client
-            .admin()
-            .create_acls(acls)
-            .await?
-            .into_iter()
-            .collect(),
-    }
+    acls.collect()
 }

@@ -16,6 +16,7 @@ use super::records::request_bytes_max;
 use crate::topic_configs::{ConfigValues, values_from};
 
 const POLICY: &str = "cleanup.policy";
+const MIN_REPLICAS: &str = "min.insync.replicas";
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 const LOCAL_RETENTION: [&str; 2] = ["local.retention.ms", "local.retention.bytes"];
 /// The defaults that a topic takes along. The others tune a cluster, and are for its operator to choose.
@@ -129,11 +130,31 @@ impl SettingRules {
         settings
     }
 
-    /// The defaults of the old cluster that the new one replaces, such as `min.insync.replicas=2 (here 1)`.
+    /// Also keeps the old default of `min.insync.replicas` if the new one is lower, as far as the topic's replicas can meet it.
+    pub(super) fn preserve_durability(&self, settings: &mut TopicSettings, replicas: i16) {
+        let old = self.source.get(MIN_REPLICAS);
+        let old = old.and_then(|it| it.trim().parse::<i64>().ok());
+        let wanted = old.unwrap_or(1).min(replicas.into());
+        if !settings.finished.contains_key(MIN_REPLICAS)
+            && wanted > self.number(&settings.finished, MIN_REPLICAS).unwrap_or(1)
+        {
+            for configs in [
+                &mut settings.loading,
+                &mut settings.finished,
+                &mut settings.preserved,
+            ] {
+                configs.insert(MIN_REPLICAS.to_owned(), wanted.to_string());
+            }
+        }
+    }
+
+    /// The defaults of the old cluster that the new one replaces, such as `segment.ms=1000 (here 2000)`.
     pub(super) fn replaced_defaults(&self) -> Vec<String> {
         let differing = self.source.iter().filter_map(|(name, old)| {
             let new = self.target.get(name)?;
-            let is_replaced = new != old && !PRESERVED.contains(&name.as_str());
+            let is_replaced = new != old
+                && !PRESERVED.contains(&name.as_str())
+                && (name != MIN_REPLICAS || old.parse::<i64>().ok() < new.parse().ok());
             is_replaced.then(|| format!("{name}={old} (here {new})"))
         });
         differing.collect()

@@ -35,6 +35,7 @@ impl PlannedTopic {
         let existing = progress.topics.get(&topic.name);
         let records = contents.topics.get(topic.name.as_str());
         let mut settings = rules.decide(&topic.configs, existing, records);
+        rules.preserve_durability(&mut settings, topic.replication_factor);
         let mut needs_records = records.is_some();
         if let Some(existing) = existing {
             needs_records = scan::partitions_of(&topic.name, topic.partitions)

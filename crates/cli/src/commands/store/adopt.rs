@@ -19,7 +19,7 @@ const PARTITIONS_AT_ONCE: usize = 8;
 /// Make the cluster the owner of the object store in ottla.remote.url, and resume writing to it
 ///
 /// Use this after you have moved the store, after `ottla store pause`, or to let a copy or an outdated state of a
-/// cluster take over. The command first checks the size and the index of every segment that the cluster needs. It is
+/// cluster take over. The command first checks the size and the index of every segment that the cluster needs, including those of backups. It is
 /// rejected while another cluster is writing to the store.
 #[derive(Args, Debug)]
 #[command(after_help = "\

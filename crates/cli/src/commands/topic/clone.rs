@@ -62,12 +62,14 @@ impl CloneTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
         let (source, name) = (&self.source, &self.name);
-        let mut ends = self.end_offsets(&client).await?;
+        // Before the offsets are read, because a held partition looks empty.
         if !client.admin().held_partitions(source).await?.is_empty() {
-            message!(
-                "warning: topic {source} is growing, so the clone lacks the records of its held partitions"
-            );
+            return Err(CommandError::failed(format!(
+                "topic {source} cannot be cloned while it has held partitions because it grows: \
+                 wait until `ottla topic describe {source}` shows no hold"
+            )));
         }
+        let mut ends = self.end_offsets(&client).await?;
         let texts: Vec<String> = ends.iter().map(i64::to_string).collect();
         let mut configs = self.config.clone();
         configs.push((
