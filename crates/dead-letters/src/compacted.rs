@@ -6,14 +6,16 @@ use ottla_job_rules::redriven::reached_topics;
 use crate::queue::DeadLetterQueue;
 use crate::reader::if_exists;
 
-/// The first compacted topic that a record of `target` reaches. `reader` is given if only that job reads the target. Its
+/// Whether a record of `target` may reach a compacted topic. `reader` is given if only that job reads the target. Its
 /// source then counts too, because a newer record there has replaced the old one for the job.
-pub(crate) async fn compacted_topic_after(
+pub(crate) async fn may_reach_compacted_topic(
     queue: &DeadLetterQueue,
     target: &str,
     reader: Option<&Job>,
-) -> Option<String> {
-    let jobs = queue.client.admin().jobs().await.unwrap_or_default();
+) -> bool {
+    let Ok(jobs) = queue.client.admin().jobs().await else {
+        return true;
+    };
     let first = reader.map_or_else(|| vec![target], |it| it.target_topics().collect());
     let mut topics = reached_topics(first, |topic| {
         let readers = jobs.iter().filter(|it| &*it.topic == topic);
@@ -22,10 +24,10 @@ pub(crate) async fn compacted_topic_after(
     topics.extend(reader.map(|it| &*it.topic));
     for topic in topics {
         if is_compacted(queue, topic).await {
-            return Some(topic.to_owned());
+            return true;
         }
     }
-    None
+    false
 }
 
 async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
@@ -33,7 +35,7 @@ async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
         queue.client.admin(),
         ConfigResource::Topic(topic.to_owned()),
     );
-    if !matches!(if_exists(admin.describe_topic(topic).await), Ok(Some(_))) {
+    if matches!(if_exists(admin.describe_topic(topic).await), Ok(None)) {
         return false;
     }
     // A topic whose configs cannot be read may be compacted.

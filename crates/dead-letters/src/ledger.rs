@@ -8,9 +8,9 @@ use ottla_protocol::records::{BatchBuilder, Compression};
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::account::{Account, LedgerEntry, LetterState, name_of};
-use crate::error::{LetterError, LetterNotice};
+use crate::error::LetterError;
 use crate::letter::Letter;
-use crate::queue::{DeadLetterLimits, Notify};
+use crate::queue::DeadLetterLimits;
 use crate::reader::{PartitionReader, if_exists, offset_of};
 
 /// A record whose entry is lost could be redriven again, so none should expire. A rule for topics can lower the retention.
@@ -27,9 +27,11 @@ pub(crate) struct Ledger {
     exists: bool,
     /// That of the letters: the ledger has to last as long as they do.
     replication_factor: Option<i16>,
-    /// Of all groups.
-    entries_read: i64,
-    /// The entries of letters that are older than this time may have expired.
+    /// The offset after the last entry that was read, of any group.
+    next_entry: Offset,
+    /// The time of the entry that follows the last gap in the offsets.
+    after_gap_ms: Option<i64>,
+    /// The entries of letters that are older than this time may be lost.
     forgotten_before_ms: Option<i64>,
     pub(crate) account: Account,
 }
@@ -46,7 +48,6 @@ impl Ledger {
         letters: &TopicMetadata,
         group: &str,
         limits: DeadLetterLimits,
-        notify: &Notify,
     ) -> Result<Ledger, LetterError> {
         let partition = TopicPartition::new(ledger_topic(&letters.name), 0);
         let replicas = letters.partitions.first().map(|it| it.replicas.len());
@@ -61,25 +62,21 @@ impl Ledger {
                 limits.decompressed_bytes_max,
             ),
             replication_factor: replicas.and_then(|it| i16::try_from(it).ok()),
-            entries_read: 0,
+            next_entry: Offset::ZERO,
+            after_gap_ms: None,
             forgotten_before_ms: None,
             account: Account::new(limits.blocks_max),
         };
         if ledger.exists {
             let end = offset_of(client, &ledger.reader.partition, OffsetSpec::Latest).await?;
             ledger.read_to(end, &[]).await?;
-            let has_lost_entries = ledger.entries_read < end.0;
-            if has_lost_entries {
-                let retention_ms = ledger.retention_ms().await;
-                ledger.forgotten_before_ms =
-                    retention_ms.map(|it| SystemClock::default().now_ms().saturating_sub(it));
-            }
-            if has_lost_entries && ledger.forgotten_before_ms.is_none() {
-                let topic = &ledger.reader.partition.topic;
-                notify(LetterNotice::Warning(format!(
-                    "records were deleted from topic {topic}, which tracks the dead letters that were already \
-                     redriven or discarded; those dead letters may be listed as open again"
-                )));
+            let now_ms = SystemClock::default().now_ms();
+            let lost_until_ms = (ledger.next_entry < end).then_some(now_ms);
+            if let Some(until_ms) = lost_until_ms.or(ledger.after_gap_ms) {
+                ledger.forgotten_before_ms = Some(match ledger.retention_ms().await {
+                    Some(retention_ms) => now_ms.saturating_sub(retention_ms),
+                    None => until_ms.saturating_add(1),
+                });
             }
         }
         Ok(ledger)
@@ -94,14 +91,13 @@ impl Ledger {
             .describe_configs(&topic, false)
             .await
             .ok()?;
-        let limit = |name| {
-            let value = configs.iter().find(|it| it.name == name)?.value.as_ref()?;
-            value.trim().parse().ok().filter(|it| *it >= 0)
-        };
-        limit("retention.ms").filter(|_| limit("retention.bytes").is_none())
+        let value = |name: &str| configs.iter().find(|it| it.name == name)?.value.as_ref();
+        let limit = |name| value(name)?.trim().parse().ok().filter(|it| *it >= 0);
+        let is_compacted = value("cleanup.policy")?.contains("compact");
+        limit("retention.ms").filter(|_| limit("retention.bytes").is_none() && !is_compacted)
     }
 
-    /// An entry is newer than its letter, so only a letter that is older than the retention can have lost its entry.
+    /// An entry is newer than its letter, so only a letter that is older than the lost entries can have had one of them.
     pub(crate) fn state(&self, letter: &Letter) -> LetterState {
         let is_forgotten = |before| letter.record.timestamp < before;
         match self.account.state(name_of(letter)) {
@@ -155,8 +151,11 @@ impl Ledger {
     ) -> Result<(Vec<usize>, Offset), LetterError> {
         let (mut taken, mut read_end) = (vec![0; ids.len()], Offset::ZERO);
         while let Some(record) = self.reader.next_before(end).await? {
-            self.entries_read += 1;
+            if record.offset > self.next_entry {
+                self.after_gap_ms = Some(record.timestamp);
+            }
             read_end = Offset(record.offset.0.saturating_add(1));
+            self.next_entry = read_end;
             if record.key.as_deref() != Some(self.group.as_bytes()) {
                 continue;
             }

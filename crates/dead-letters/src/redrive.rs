@@ -14,7 +14,7 @@ use ottla_protocol::{Offset, TopicId};
 
 use crate::account::{Claim, LedgerEntry, LetterList, LetterState, name_of};
 use crate::claims;
-use crate::compacted::compacted_topic_after;
+use crate::compacted::may_reach_compacted_topic;
 use crate::error::{LetterError, LetterNotice};
 use crate::job_input::JobInput;
 use crate::letter::Letter;
@@ -205,8 +205,8 @@ impl<'a> Redrive<'a> {
     async fn replaces_values(&mut self, target: &str) -> bool {
         if !self.compacted.contains_key(target) {
             let job = self.job_input.as_ref().map(|it| &it.job);
-            let found = compacted_topic_after(&self.queue, target, job).await;
-            self.compacted.insert(target.to_owned(), found.is_some());
+            let found = may_reach_compacted_topic(&self.queue, target, job).await;
+            self.compacted.insert(target.to_owned(), found);
         }
         self.compacted[target]
     }

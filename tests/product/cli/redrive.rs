@@ -248,11 +248,21 @@ fn expired(broker: &BrokerProcess) {
     let queue = FailingQueue::rejected(broker, "outlived", 1, 2);
     letters(broker, "redrive outlived --execute").succeed();
     let run = |line: &str| ottla_line(broker, &line.replace("LEDGER", "dlq.outlived.handled"));
-    run("config alter topic LEDGER --set retention.ms=1").succeed();
     run("topic trim LEDGER --before latest --yes").succeed();
-    assert_eq!(listed(broker, "outlived", "state"), ["uncertain"; 2]);
-    letters(broker, "redrive outlived --execute").succeed();
-    assert_eq!(queue.redriven_numbers(), all(2));
+    for retention in ["-1", "1"] {
+        run(&format!(
+            "config alter topic LEDGER --set retention.ms={retention}"
+        ))
+        .succeed();
+        assert_eq!(listed(broker, "outlived", "state"), ["uncertain"; 2]);
+        letters(broker, "redrive outlived --execute").succeed();
+        assert_eq!(queue.redriven_numbers(), all(2));
+    }
+    // The next entry ends the gap, so later dead letters are open.
+    run("config alter topic LEDGER --set retention.ms=-1").succeed();
+    letters(broker, "discard outlived --letter 0:0 --execute").succeed();
+    write_letter(broker, "outlived", "other", &[], "k:7\n");
+    assert_eq!(listed(broker, "outlived", "state"), ["uncertain", "open"]);
 }
 
 fn untraceable(broker: &BrokerProcess) {

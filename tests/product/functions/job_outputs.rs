@@ -178,7 +178,11 @@ fn redrive_to_one_job() {
 }
 
 fn redrive_to_compacted() {
-    let broker = JobBroker::with_settings(&[]);
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let broker = JobBroker::with_settings(&[
+        ("authorizer.class.name", authorizer),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ]);
     broker.run("topic create table -c cleanup.policy=compact");
     broker
         .function("create g --topic out --to table", ".")
@@ -200,6 +204,11 @@ fn redrive_to_compacted() {
         (&preview["redriven"], &preview["skipped"]),
         (&1.into(), &1.into())
     );
+    // A topic that the user cannot see may be compacted.
+    broker.run("acl create --deny User:ANONYMOUS --operation all --topic table");
+    until("the ACL applies", SETTLED_WITHIN, || {
+        (broker.tool("topic describe table").run().code == Some(1)).then_some(())
+    });
     broker.expect_error(
         "group dead-letters redrive ottla.job.f --execute",
         "newer record at offset 2 of in-0",

@@ -23,7 +23,7 @@ pub(crate) fn add(suite: &mut Suite) {
         unrelated_topic,
     );
     suite.standalone(
-        "link_copies_offsets_past_a_partition_without_a_leader",
+        "link_copies_no_offsets_past_a_partition_without_a_leader",
         unrelated_offline_partition,
     );
     suite.standalone("link_keeps_an_unchanged_offset_from_expiring", quiet_offset);
@@ -137,9 +137,14 @@ fn unrelated_offline_partition() {
     eventually("the offset is copied", || new.offset_of("app") == Some(10));
     cluster.brokers()[2].kill();
     old.run("consume a -g app -n 80");
-    until("the new offset is copied", Duration::from_secs(90), || {
-        (new.offset_of("app") == Some(90)).then_some(())
+    // The application may have written its output to that partition.
+    let offset = poll_at(Duration::from_millis(500), Duration::from_secs(90), || {
+        let is_blocked = new.run("link describe dr").stdout.contains("is blocked");
+        new.offset_of("app").filter(|it| is_blocked || *it != 10)
     });
+    assert_eq!(offset, Some(10));
+    new.run("link promote dr --topic a --idle 100ms --timeout 30s");
+    assert_eq!(new.offset_of("app"), Some(90));
 }
 
 /// The offset of a group that exists only on the standby shows when the copied one would have expired.

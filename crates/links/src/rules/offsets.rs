@@ -1,7 +1,7 @@
 //! When the offsets of groups may be committed here, and which side wins.
 //!
 //! An application's position must not be ahead of its output. So offsets that were read at one moment wait until the mirrors have
-//! all that was committed by then. Nobody knows which topics a group writes to, so they wait for all mirrors, except blocked ones.
+//! all that was committed by then. Nobody knows which topics a group writes to, so they wait for all mirrors.
 
 use ottla_client::TopicPartition;
 use ottla_client::admin::{CommittedOffset, ShareOffset};
@@ -46,14 +46,16 @@ pub(crate) fn reach(facts: PartitionFacts) -> Reach {
 pub(crate) type BlockedPartition = (TopicPartition, Option<Offset>);
 
 /// The blocked partition that holds back an offset: the offset lies beyond it, or the group is known to write to it. That is
-/// so for the targets of a job, and for the internal topics of Kafka Streams.
+/// so for the targets of a job, and for the internal topics of Kafka Streams. With `may_write_anywhere`, each one does.
 pub(crate) fn blocker<'a>(
     (group, written): (&str, &[String]),
     (partition, offset): (&TopicPartition, Offset),
     blocked: &'a [BlockedPartition],
+    may_write_anywhere: bool,
 ) -> Option<&'a TopicPartition> {
     let holds = |(it, end): &&BlockedPartition| {
-        (it == partition && Some(offset) > *end)
+        may_write_anywhere
+            || (it == partition && Some(offset) > *end)
             || written.iter().any(|topic| **topic == *it.topic)
             || it
                 .topic
@@ -157,11 +159,17 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_partition_holds_back_only_what_depends_on_it() {
+    fn a_blocked_partition_always_holds_back_what_depends_on_it() {
         let [input, store] = ["input", "app-store-changelog"].map(|it| TopicPartition::new(it, 0));
         let blocked = [(store.clone(), Some(Offset(5)))];
         let is_held = |group, written: &[String], partition, offset| {
-            blocker((group, written), (partition, Offset(offset)), &blocked).is_some()
+            blocker(
+                (group, written),
+                (partition, Offset(offset)),
+                &blocked,
+                false,
+            )
+            .is_some()
         };
         assert!(!is_held("other", &[], &input, 90) && !is_held("ap", &[], &input, 90));
         assert!(!is_held("other", &[], &store, 5) && is_held("other", &[], &store, 6));

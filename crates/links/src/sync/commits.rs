@@ -191,6 +191,7 @@ impl GroupOffsets {
             .0;
         let (mut outcome, mut changed, mut refreshed) =
             (GroupOutcome::default(), Offsets::new(), Offsets::new());
+        let mut older = Offsets::new();
         for (partition, offset) in &self.offsets {
             let is_rewound =
                 round.request.kind == RoundKind::Rewind && round.request.selects(&partition.topic);
@@ -202,17 +203,34 @@ impl GroupOffsets {
                 source_wins,
             );
             let entry = (partition.clone(), offset.clone());
+            // The source stays in use when only some topics are promoted, so the other output can still be copied. A group
+            // without an offset here would start wherever its reset policy says.
+            let request = &round.request;
+            let is_promoted_alone = round.is_requested
+                && request.is_final()
+                && !request.topics.is_empty()
+                && request.selects(&partition.topic);
+            let may_write_anywhere = !is_promoted_alone
+                && here
+                    .get(partition)
+                    .is_some_and(|it| it.offset < offset.offset);
             match (
                 action,
                 blocker(
                     (&self.id, &self.written),
                     (partition, offset.offset),
                     blocked,
+                    may_write_anywhere,
                 ),
             ) {
                 (OffsetAction::Keep, _) => refreshed.extend([entry]),
                 (OffsetAction::Ahead, _) => outcome.ahead.push((entry.0, here[partition].offset)),
                 (OffsetAction::Commit, Some(blocked)) => {
+                    // The older offset must not expire meanwhile.
+                    older.extend(
+                        here.get(partition)
+                            .map(|it| (partition.clone(), it.clone())),
+                    );
                     outcome.held.push((entry.0, blocked.clone()))
                 }
                 (OffsetAction::Commit, None) => changed.extend([entry]),
@@ -248,7 +266,8 @@ impl GroupOffsets {
         }
         if refreshes && !self.is_share {
             // A group that has members keeps its offsets by itself.
-            let _ = self.commit(&round.here, &refreshed).await;
+            older.extend(refreshed.clone());
+            let _ = self.commit(&round.here, &older).await;
         }
         outcome.equal.extend(refreshed);
         Ok(outcome)

@@ -29,7 +29,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A transaction writes its markers within this time after its offsets have become visible, unless the source lists it as
 /// unfinished. That list can be incomplete, because it needs a permission for each transactional ID.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
-/// A partition that has waited for this long no longer holds back all groups.
+/// A partition that has waited for this long is reported as blocked, and the offsets of groups are read again.
 const BLOCKED_AFTER: Duration = Duration::from_secs(30);
 
 /// It lacks the partitions whose leaders have not responded.
