@@ -3,7 +3,7 @@
 use ottla_platform::clock;
 
 use crate::escape::escaped;
-use crate::timestamps::{describe_timestamp, doubt_timestamp, parse_timestamp};
+use crate::timestamps::{describe_timestamp, parse_timestamp};
 
 /// A relative time counts from when the command line was read.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -32,7 +32,4 @@ impl TimeArg {
 pub(crate) fn announce(option: &str, text: &str, ms: i64) {
     let understood = describe_timestamp(ms, clock::system().now_ms());
     message!("{option} {} means {understood}", escaped(text));
-    if let Some(doubt) = doubt_timestamp(text) {
-        message!("warning: {doubt}");
-    }
 }

@@ -4,17 +4,18 @@
 //!
 //! The prefix is removed, letters are converted to lower case and underscores to dots. For settings that start with
 //! `ottla.` the prefix is not repeated: `OTTLA_FLUSH` is `ottla.flush`. A variable that matches no setting may belong
-//! to another program, so it causes a warning and not an error. An empty variable counts as not set, since container
-//! tools pass on unset variables like that. Kubernetes sets variables with our prefix for a service called `ottla`;
-//! they are recognized by their format, which no setting has.
+//! to another program, so it is an error only if it was probably meant for a critical setting, and otherwise causes a
+//! warning. An empty variable counts as not set, since container tools pass on unset variables like that. Kubernetes
+//! sets variables with our prefix for a service called `ottla`; they are recognized by their format, which no setting has.
 
 use std::path::Path;
 
 use super::bitnami::{SETTING_PREFIX, is_bitnami_variable};
-use super::error::ConfigProblem;
+use super::error::{ConfigProblem, did_you_mean};
 use super::image::{IMAGE_VARIABLE, TOPICS_VARIABLE};
 use super::jaas_file::JAAS_FILE;
 use super::kafka::{SettingSupport, is_of_others, own_suggestion, setting_support, suggestion};
+use super::nearest::is_typing_error;
 use super::providers::FileReader;
 use super::raw_setting::{RawSetting, SettingSource};
 use super::report::ConfigReport;
@@ -120,14 +121,14 @@ pub(super) fn gather(
                 value,
                 source: SettingSource::Environment { variable },
             }),
-            None => report.warn(unknown(&variable, &name)),
+            None => report_own_unknown(&variable, &name, report),
         }
     }
     given
 }
 
 /// In these names `_` means a dot, `__` an underscore and `___` a dash. Unknown variables may be for Kafka's tools, so
-/// there is a warning only if the name is similar to that of a setting.
+/// there is a warning only if the name is similar to that of a setting, and an error only if it is almost the same.
 fn from_kafka_variables(
     variables: &[(String, String)],
     report: &mut ConfigReport,
@@ -178,9 +179,8 @@ fn from_kafka_variables(
             given.push(setting);
         } else if let Some(nearest) = suggestion(&name) {
             let meant = nearest.replace('_', "__").replace('.', "_").to_uppercase();
-            report.warn(format!(
-                "{variable} (environment) is ignored: there is no such setting; did you mean {prefix}{meant}?"
-            ));
+            let is_error = mistyped_critical_setting(&name).is_some();
+            report_unknown(variable, Some(format!("{prefix}{meant}")), is_error, report);
         }
     }
     given
@@ -323,17 +323,46 @@ fn key(name: &str) -> Option<String> {
     })
 }
 
-fn unknown(variable: &str, name: &str) -> String {
-    let nearest = suggestion(name).or_else(|| own_suggestion(name));
-    let meant = nearest.map(|key| {
+fn report_own_unknown(variable: &str, name: &str, report: &mut ConfigReport) {
+    const SECURITY_WORDS: [&str; 6] = ["acl", "acls", "authorizer", "sasl", "security", "ssl"];
+    let own = || own_suggestion(name).map(|it| format!("ottla.{it}"));
+    let nearest = suggestion(name).map(str::to_owned).or_else(own);
+    let meant = nearest.as_deref().map(|key| {
         let rest = key.strip_prefix("ottla.").unwrap_or(key);
-        let variable = rest.to_uppercase().replace('.', "_");
-        format!("; did you mean {PREFIX}{variable}?")
+        format!("{PREFIX}{}", rest.to_uppercase().replace('.', "_"))
     });
-    format!(
-        "{variable} (environment) is ignored: there is no such setting{}",
-        meant.unwrap_or_default()
-    )
+    let is_mistyped = meant
+        .as_deref()
+        .is_some_and(|it| is_typing_error(variable, it));
+    let is_error = name.split('.').any(|it| SECURITY_WORDS.contains(&it))
+        || is_mistyped && nearest.as_deref().is_some_and(is_critical_and_supported);
+    report_unknown(variable, meant, is_error, report);
+}
+
+/// The critical setting whose name is almost this unknown one.
+pub(super) fn mistyped_critical_setting(name: &str) -> Option<&'static str> {
+    suggestion(name).filter(|it| is_typing_error(name, it) && is_critical_and_supported(it))
+}
+
+fn is_critical_and_supported(key: &str) -> bool {
+    is_critical(key) && matches!(setting_support(key), SettingSupport::Supported(_))
+}
+
+/// `meant` is the variable of the most similar setting.
+fn report_unknown(
+    variable: &str,
+    meant: Option<String>,
+    is_error: bool,
+    report: &mut ConfigReport,
+) {
+    let (variable, advice) = (variable.to_owned(), did_you_mean(meant.as_deref()));
+    if is_error {
+        report.problem(ConfigProblem::UnknownVariable { variable, meant });
+    } else {
+        report.warn(format!(
+            "{variable} (environment) is ignored: there is no such setting{advice}"
+        ));
+    }
 }
 
 #[cfg(test)]

@@ -77,6 +77,15 @@ pub enum ConfigProblem {
         /// The most similar name of a setting.
         nearest: Option<&'static str>,
     },
+    #[error(
+        "{variable} (environment): there is no such setting, so correct the variable or remove it{}",
+        did_you_mean(meant.as_deref())
+    )]
+    UnknownVariable {
+        variable: String,
+        /// The variable of the most similar setting.
+        meant: Option<String>,
+    },
     /// `KAFKA_X` and `KAFKA_CFG_X`.
     #[error("{key} has different values in {first} and in {second}: remove one of them")]
     Contradiction {
@@ -349,7 +358,7 @@ pub enum SaslProblem {
     OtherModule(&'static str),
 }
 
-fn did_you_mean(nearest: Option<&str>) -> String {
+pub(super) fn did_you_mean(nearest: Option<&str>) -> String {
     nearest
         .map(|name| format!("; did you mean {name}?"))
         .unwrap_or_default()

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::environment::mistyped_critical_setting;
 use super::error::ConfigProblem;
 use super::kafka::{SettingSupport, is_likely_mistake, setting_support, suggestion};
 use super::listener_setting_names::{LISTENER_PREFIX, ListenerSettingName, resolve_name};
@@ -101,6 +102,13 @@ impl MergedSettings {
                 }
                 ListenerSettingName::Other(rest) => match setting_support(&rest) {
                     SettingSupport::NotNeeded => _ = without_effect.not_needed.insert(name),
+                    SettingSupport::Unknown if mistyped_critical_setting(&rest).is_some() => {
+                        report.problem(ConfigProblem::UnknownKey {
+                            nearest: suggestion(&rest),
+                            key: name,
+                            origin: given.source,
+                        });
+                    }
                     _ => _ = without_effect.ignored.insert(name),
                 },
                 ListenerSettingName::NoSuchListener => {

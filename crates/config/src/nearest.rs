@@ -12,6 +12,11 @@ pub fn most_similar<'a>(typed: &str, names: impl Iterator<Item = &'a str>) -> Op
         .map(|(_, name)| name)
 }
 
+/// Whether at most one in ten letters differs, so that the text is hardly the name of something else.
+pub(super) fn is_typing_error(typed: &str, name: &str) -> bool {
+    distance(typed, name) * 10 <= typed.len().max(name.len())
+}
+
 /// The distance in bytes, like the lengths that it is compared with. strsim counts characters, so each byte becomes one.
 fn distance(left: &str, right: &str) -> usize {
     let by_byte = |text: &str| text.bytes().map(char::from).collect::<String>();

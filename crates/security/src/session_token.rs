@@ -5,7 +5,9 @@
 //! | claims | [`SessionClaims`] as JSON |
 //! | seal | HMAC-SHA-256 of the first part and of the user's credentials, so that it breaks when they change |
 
-use aws_lc_rs::hmac;
+use std::collections::BTreeSet;
+
+use aws_lc_rs::{digest, hmac};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::de::DeserializeOwned;
@@ -23,9 +25,26 @@ pub struct SessionClaims {
     /// The principals of the groups of a user who has signed in through an identity provider. Others have `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<Vec<String>>,
+    /// If groups were left out, a digest of the groups that had an effect at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub named_groups_digest: Option<String>,
 }
 
 impl SessionClaims {
+    /// Leaves out the groups that make no difference at present, because no ACL or tenant names them.
+    pub fn keep_groups(&mut self, named: &BTreeSet<&str>) {
+        if let Some(groups) = &mut self.groups {
+            groups.retain(|it| named.contains(it.as_str()));
+        }
+        self.named_groups_digest = Some(digest_of(named));
+    }
+
+    /// Whether a group that was left out may make a difference now.
+    pub fn may_lack_group<'a>(&self, named: impl FnOnce() -> BTreeSet<&'a str>) -> bool {
+        let digest = self.named_groups_digest.as_ref();
+        digest.is_some_and(|it| *it != digest_of(&named()))
+    }
+
     pub fn seal(&self, cluster_secret: &[u8], credentials: &[Vec<u8>]) -> String {
         seal(self, cluster_secret, credentials)
     }
@@ -38,6 +57,11 @@ impl SessionClaims {
     ) -> Option<SessionClaims> {
         open(token, cluster_secret, credentials_of)
     }
+}
+
+fn digest_of(groups: &BTreeSet<&str>) -> String {
+    let groups = serde_json::to_vec(groups).expect("it has only texts");
+    URL_SAFE_NO_PAD.encode(digest::digest(&digest::SHA256, &groups))
 }
 
 pub(crate) fn seal(
@@ -86,6 +110,7 @@ mod tests {
             principal: ("User".into(), user.into()),
             begun_ms: 5,
             groups: None,
+            named_groups_digest: None,
         }
     }
 

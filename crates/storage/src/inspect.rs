@@ -23,6 +23,7 @@ use crate::segment::{
 };
 use crate::segment_snapshot::SegmentSnapshot;
 use crate::transactions::{ABORTED_TXN_LEN, AbortedTxn};
+use crate::wal::files;
 use crate::wal::replay::{self, RecordsByLog};
 use crate::{LogIndex, small_file};
 
@@ -50,7 +51,11 @@ pub enum InspectError {
 
 /// The frames in the write-ahead log of a log directory, which its segments may lack while the broker runs and after a crash.
 #[derive(Debug, Default)]
-pub struct LoggedFrames(RecordsByLog);
+pub struct LoggedFrames {
+    records: RecordsByLog,
+    /// Frames that were acknowledged may be missing.
+    pub is_damaged: bool,
+}
 
 impl LoggedFrames {
     /// Reads the valid part of the write-ahead log, if the directory has one. Call this before opening its segments.
@@ -58,7 +63,27 @@ impl LoggedFrames {
     /// # Errors
     /// The files cannot be read.
     pub fn read(disk: &dyn Disk, log_directory: &Path) -> io::Result<LoggedFrames> {
-        Ok(LoggedFrames(replay::read(disk, log_directory)?.0))
+        let (records, seems_damaged) = match replay::read(disk, log_directory) {
+            // A segment may be a copy in another program's directory.
+            Err(_) if !files::may_exist(disk, log_directory) => return Ok(LoggedFrames::default()),
+            read => read?,
+        };
+        if !seems_damaged {
+            return Ok(LoggedFrames {
+                records,
+                is_damaged: false,
+            });
+        }
+        // The writes of a running broker can look like damage, but they also change what the next reading finds.
+        let count = |records: &RecordsByLog| records.values().map(Vec::len).sum::<usize>();
+        let first_count = count(&records);
+        drop(records);
+        let (records, seems_damaged) = replay::read(disk, log_directory)?;
+        let is_damaged = seems_damaged && count(&records) == first_count;
+        Ok(LoggedFrames {
+            records,
+            is_damaged,
+        })
     }
 
     /// Runs of frames by their position in a `.log` file.
@@ -67,7 +92,7 @@ impl LoggedFrames {
         let directory = path.parent()?;
         let partition = partition_of_directory(directory.file_name()?.to_str()?)?;
         let identity = partition_file::read(disk, directory, partition).ok()??;
-        let records = self.0.get(&identity)?.iter();
+        let records = self.records.get(&identity)?.iter();
         let records = records.filter(|it| it.header.base_offset == base_offset);
         Some(
             records

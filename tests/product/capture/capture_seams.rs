@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::product::common::authorized_broker::AuthorizedBroker;
 use crate::product::common::job_broker::JobBroker;
-use crate::product::common::run::SETTLED_WITHIN;
+use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
@@ -211,6 +211,8 @@ fn outside_catalog() {
     broker.run(create);
     capture_record(&broker, 1);
     assert_eq!(state().tokens, 1);
+    expect_usage_error(broker.tool("capture view c"), "--table");
+    broker.run("capture view c --table lake.kafka.c");
     state().tokens += 1;
     capture_record(&broker, 2);
     assert_eq!(state().tokens, 3);

@@ -107,6 +107,14 @@ fn retention() {
     broker.run("capture update c --retention forever");
     write(&broker, [9].into_iter());
     assert_eq!(lake.column(&broker, "value"), ["1", "9"]);
+
+    lake.commit(|it| it["properties"]["owner"] = "another program".into());
+    broker.run("capture update c --retention 30d");
+    write(&broker, [2].into_iter());
+    broker.expect_job("c", "can no longer delete its old rows");
+    assert_eq!(broker.job("c")["pending_records"], 1);
+    broker.run("capture update c --retention forever");
+    assert_eq!(lake.column(&broker, "value"), ["1", "2", "9"]);
     expect_usage_error(
         broker.tool("capture update c --retention 7"),
         "with its unit",

@@ -48,6 +48,21 @@ fn wait_until_applied(broker: &AuthorizedBroker, file: &Path, options: &[&str]) 
     });
 }
 
+fn incomplete_export(broker: &AuthorizedBroker) {
+    let password = broker.create_user("auditor");
+    for line in [
+        "acl create --allow User:auditor --cluster --operation describe,describe-configs",
+        "config alter group hidden --set share.delivery.count.limit=3",
+    ] {
+        broker.admin(&Vec::from_iter(line.split(' '))).succeed();
+    }
+    broker
+        .user("auditor", &password, &["apply", "--export"])
+        .fail()
+        .expect_text("User:auditor")
+        .expect_error_text("the export lacks jobs and the settings of groups");
+}
+
 fn applied(shared: &BrokerProcess) {
     let broker = &AuthorizedBroker::like(shared);
     let founded = broker.admin(&["apply", "--export"]).succeed().stdout;
@@ -114,6 +129,7 @@ fn applied(shared: &BrokerProcess) {
         .admin(&["topic", "list"])
         .succeed()
         .expect_lines(&["orders"]);
+    incomplete_export(broker);
 }
 
 fn rejected(shared: &BrokerProcess) {

@@ -84,9 +84,20 @@ fn ranges(broker: &BrokerProcess) {
     ottla_line(broker, between)
         .succeed()
         .expect_error_text("--until 2100-01-01T00:00:14 means 2100-01-01T00:00:14Z");
-    ottla_line(broker, "consume ranged-a --from 1798459200 -e")
-        .succeed()
-        .expect_error_text("it looks like seconds");
+    for (line, advice) in [
+        (
+            "produce ranged-a --value 1 --at 1798459200",
+            "write 1798459200000",
+        ),
+        (
+            "group reset-offsets ranged --topic ranged-a --to @1798459200 --execute",
+            "write 1798459200000",
+        ),
+        ("consume ranged-a --from 1500 -e", "looks like an offset"),
+        ("consume ranged-a --from -5 -e", "write -5s"),
+    ] {
+        expect_usage_error(ottla_line(broker, line), advice);
+    }
     ottla_line(broker, "consume nothing-like-*")
         .fail()
         .expect_error_text("no topic matches");

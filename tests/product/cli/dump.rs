@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use ottla_tests::{BrokerProcess, Suite, ToolOutput};
+use ottla_tests::wait::until;
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, ToolOutput};
 use serde_json::Value;
 
-use crate::product::common::run::{create_topic_with, json_lines, offline, ottla};
+use crate::product::common::run::{SETTLED_WITHIN, create_topic_with, json_lines, offline, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -13,6 +14,7 @@ pub(crate) fn add(suite: &mut Suite) {
         .case("a_dump_decodes_groups_and_metadata", internal)
         .case("a_dump_reads_indexes_and_whole_directories", others)
         .case("a_dump_reports_the_position_of_corrupt_data", corruption);
+    suite.standalone("a_dump_fails_without_the_write_ahead_log", write_ahead_log);
 }
 
 fn dump(path: &Path, more: &[&str]) -> ottla_tests::Tool {
@@ -134,4 +136,29 @@ fn corruption(broker: &BrokerProcess) {
     dump(&directory.path().join("nothing"), &[])
         .fail()
         .expect_error_text("nothing: No such file or directory");
+}
+
+fn write_ahead_log() {
+    let settings = BrokerSettings::quick()
+        .with("ottla.wal.start.after.syncs", "1")
+        .with("ottla.wal.bytes", "1048576");
+    let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("it starts");
+    create_topic_with(&broker, "t", 1, "a\n");
+    let (data, partition) = (broker.data_directory(), broker.partition_directory("t", 0));
+    until("the broker has a write-ahead log", SETTLED_WITHIN, || {
+        ottla(&broker, &["produce", "t", "--value", "b"]).succeed();
+        let meta = std::fs::read_to_string(data.join("meta.properties")).expect("it is there");
+        meta.contains("without.wal").then_some(())
+    });
+    broker.kill();
+    dump(&partition, &[]).succeed();
+    std::fs::remove_file(data.join("wal.1")).expect("it is there");
+    dump(&partition, &[])
+        .fail()
+        .expect_text("crc ok")
+        .expect_error_text("the write-ahead log is corrupt");
+    std::fs::create_dir(data.join("wal.1")).expect("there is room");
+    dump(&partition, &[])
+        .fail()
+        .expect_error_text("the newest records may be missing");
 }

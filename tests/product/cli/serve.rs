@@ -12,7 +12,7 @@ use ottla_tests::metrics_page::metric_at;
 use ottla_tests::ports::free_port;
 use ottla_tests::probe::answers_metadata;
 use ottla_tests::process::ChildProcess;
-use ottla_tests::{BrokerProcess, Suite, Tool, wait};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, wait};
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -23,6 +23,10 @@ use crate::product::common::run::{expect_usage_error, offline};
 const START_OR_STOP_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone(
+        "a_reachable_broker_without_seeds_founds_no_cluster",
+        no_seeds,
+    );
     if Path::new(FULL).exists() {
         suite.case("a_broker_whose_log_disk_is_full_serves", log_disk_is_full);
     }
@@ -175,6 +179,27 @@ fn waits_for_others(_: &BrokerProcess) {
     assert_eq!(health(&[]).code, Some(1), "{}", broker.log_text());
 }
 
+fn no_seeds() {
+    // This is 127.0.0.1, but the broker takes it for the name of a host that other machines can reach.
+    let address = format!("127.1:{}", free_port());
+    let settings = BrokerSettings::quick()
+        .with("ottla.peer.listener", &address)
+        .with("ottla.peer.seeds", &address);
+    let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("it is the founder");
+    broker.kill();
+    broker.set_config("ottla.peer.seeds", "");
+    broker.start_again().expect("with data, it needs no seeds");
+    broker.kill();
+    std::fs::remove_dir_all(broker.data_directory()).expect("it is emptied");
+    broker.spawn().expect("it can be run");
+    wait::until("the broker asks for seeds", START_OR_STOP_MAX, || {
+        let log = broker.log_since_start();
+        log.contains("does not found a new cluster, because it has no seeds")
+            .then_some(())
+    });
+    assert!(!broker.data_directory().join("meta.properties").exists());
+}
+
 fn worker_threads(_: &BrokerProcess) {
     let threads = |workers: usize| {
         let setting = format!("ottla.worker.threads={workers}");
@@ -267,6 +292,38 @@ fn check() {
         let output = check(settings).run();
         assert_ne!(output.expect_error_text(reason).code, Some(0));
     }
+    for (variable, reason) in [
+        (
+            "KAFKA_AUTHORIZER_CLASS_NAM",
+            "did you mean KAFKA_AUTHORIZER_CLASS_NAME?",
+        ),
+        (
+            "KAFKA_CFG_SSL_CLIENT_AUHT",
+            "did you mean KAFKA_CFG_SSL_CLIENT_AUTH?",
+        ),
+        (
+            "OTTLA_SSL_CLIENT_AUHT",
+            "did you mean OTTLA_SSL_CLIENT_AUTH?",
+        ),
+        (
+            "OTTLA_LISTENER_NAME_PLAINTEXT_SSL_CLIENT_AUHT",
+            "did you mean ssl.client.auth?",
+        ),
+        ("OTTLA_PEER_SEED", "did you mean OTTLA_PEER_SEEDS?"),
+        ("OTTLA_ENABLE_ACLS", "correct the variable or remove it"),
+    ] {
+        let output = check(&[]).env(variable, "x").run();
+        assert_ne!(output.code, Some(0), "{variable}: {output}");
+        output.expect_error_text(reason);
+    }
+    // Applications may share their environment with a broker.
+    check(&[])
+        .env("KAFKA_CLIENT_ID", "x")
+        .env("KAFKA_SASL_MECHANISM", "x")
+        .env("KAFKA_SECURITY_PROTOCOL", "x")
+        .env("OTTLA_KEYSTORE_PASSWORD", "x")
+        .env("OTTLA_URL", "x")
+        .succeed();
     assert!(!data.exists());
 }
 

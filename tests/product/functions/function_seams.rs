@@ -17,6 +17,10 @@ use crate::product::functions::function_programs::module_path;
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone("function_decodes_and_encodes_with_schemas", schemas);
     suite.standalone("function_has_the_permissions_of_its_user", permissions);
+    suite.standalone(
+        "function_is_not_created_if_it_could_move_keys",
+        unreadable_target,
+    );
     suite.standalone("function_is_defined_in_a_file", applied);
     suite.standalone(
         "function_is_backed_up_while_it_runs_and_repeats_nothing_after_a_restore",
@@ -116,6 +120,27 @@ fn permissions() {
     wait_for("User:ann does not have the WRITE permission on topic out");
     admin("function update f --jq .");
     admin("consume out -f earliest -n 1").expect_text("confidential");
+}
+
+fn unreadable_target() {
+    let broker = AuthorizedBroker::like(&own_broker(BrokerKind::Ottla));
+    let password = broker.create_user("ann");
+    let words = |line: &'static str| Vec::from_iter(line.split(' '));
+    let ann = |line| broker.user("ann", &password, &words(line));
+    for line in [
+        "topic create in out empty -p 2",
+        "produce out --key k --value 1",
+        "acl create --allow User:ann --group ottla.job.* --operation all",
+        "acl create --allow User:ann --topic in --operation read",
+        "acl create --allow User:ann --topic out --topic empty --operation write",
+    ] {
+        broker.admin(&words(line)).succeed();
+    }
+    ann("function create f --topic in --to out --jq .")
+        .fail()
+        .expect_error_text("could move the keys of topic out");
+    ann("function create f --topic in --to out --jq . --partitioner source").succeed();
+    ann("function create g --topic in --to empty --jq .").succeed();
 }
 
 fn applied() {

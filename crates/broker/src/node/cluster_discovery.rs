@@ -6,7 +6,8 @@
 //! waits, and logs what it is waiting for.
 //!
 //! A broker that would found a cluster alone may be the replacement of one that had no seeds. If its inter-broker address
-//! was configured, it first listens for the calls of such a cluster, and uses a caller as its seed.
+//! was configured, it first listens for the calls of such a cluster, and uses a caller as its seed. If other machines
+//! can reach that address, silence proves nothing, so the broker founds a cluster only if its settings name it as the founder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -150,10 +151,14 @@ pub(super) async fn find_cluster(
     let is_alone = decided
         .as_ref()
         .is_none_or(|(id, it)| id.is_none() && it.brokers.len() == 1);
+    let may_found = !peers.seeds.is_empty()
+        || context.config.follows_kafka_quorum
+        || peers.advertised.is_loopback()
+        || peers.security.generates_secret();
     if is_alone
         && peers.is_listener_configured
         && !PlantedBug::FoundAtOnce.is_active()
-        && let Some(caller) = wait_for_call(&mut calls, health).await
+        && let Some(caller) = wait_for_call(&mut calls, may_found, health).await
     {
         tracing::warn!(
             %caller,
@@ -165,26 +170,36 @@ pub(super) async fn find_cluster(
     decided.map_or((None, None), |(id, beginning)| (id, Some(beginning)))
 }
 
-/// The address of a broker that calls this one, or `None` if nobody calls.
+/// The address of a broker that calls this one, or `None` if nobody calls and this broker may found a cluster.
 async fn wait_for_call(
     calls: &mut watch::Receiver<Option<ClusterCall>>,
+    may_found: bool,
     health: &Health,
 ) -> Option<HostPort> {
-    let mut is_logged = false;
+    let mut logged = String::new();
     loop {
-        timeout(CALL_TIMEOUT, calls.changed()).await.ok()?.ok()?;
-        let call = calls.borrow_and_update().clone()?;
-        if let Some((host, port)) = call.address {
-            return Some(HostPort { host, port });
-        }
-        if !std::mem::replace(&mut is_logged, true) {
-            let reason = format!(
+        let reason = if let Ok(changed) = timeout(CALL_TIMEOUT, calls.changed()).await {
+            changed.ok()?;
+            let call = calls.borrow_and_update().clone()?;
+            if let Some((host, port)) = call.address {
+                return Some(HostPort { host, port });
+            }
+            format!(
                 "cluster {} expects a broker with this node.id at this address: to join it, set \
                  ottla.peer.seeds to its other brokers",
                 call.cluster_id.escape_debug()
-            );
+            )
+        } else if may_found {
+            return None;
+        } else {
+            "it has no seeds, and may be replacing a member of an existing one: set ottla.peer.seeds to the \
+             inter-broker addresses of the cluster's brokers, or only to this broker's own address to found a new cluster"
+                .to_owned()
+        };
+        if reason != logged {
             tracing::warn!("This broker does not found a new cluster, because {reason}");
             health.set_not_ready(&format!("no cluster yet: {reason}"));
+            logged = reason;
         }
     }
 }

@@ -9,12 +9,16 @@ const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats after 400 years, which have 146,097 days.
 const CALENDAR_CYCLE_MS: i64 = 146_097 * DAY_MS;
 
+/// A time in March 1973. Smaller numbers are probably meant as seconds or as offsets.
+const NUMBER_MIN: i64 = 100_000_000_000;
+
 /// Parses a time as milliseconds since the epoch, given the current time.
 pub fn parse_timestamp(text: &str, now_ms: i64) -> Result<i64, String> {
     let text = without_mark(text);
     if text.eq_ignore_ascii_case("now") {
         return Ok(now_ms);
     }
+    check_number(text)?;
     if let Some(span) = text.strip_prefix('-') {
         let ago = parse_duration(span)?;
         return Ok(now_ms
@@ -33,6 +37,24 @@ fn without_mark(text: &str) -> &str {
     text.trim().strip_prefix('@').unwrap_or(text.trim())
 }
 
+/// Rejects a number that is probably not meant as milliseconds since the epoch.
+fn check_number(text: &str) -> Result<(), String> {
+    match text.parse::<i64>() {
+        Ok(number @ 100_000_000..NUMBER_MIN) => Err(format!(
+            "{number} looks like seconds, but a time is in milliseconds since 1970: for {}, write {number}000",
+            format_timestamp(number * 1000)
+        )),
+        Ok(number @ 1..100_000_000) => Err(format!(
+            "{number} looks like an offset or a duration, but a time is in milliseconds since 1970: if you mean {}, write that",
+            format_timestamp_ms(number)
+        )),
+        Ok(number @ ..=-1) => Err(format!(
+            "{number} has no unit: for a time before now, write {number}s or {number}h"
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Says which time was understood: `2026-11-23T10:00:00Z (2.0 h ago)`.
 pub fn describe_timestamp(ms: i64, now_ms: i64) -> String {
     let (time, distance) = (format_timestamp(ms), ms.abs_diff(now_ms));
@@ -40,23 +62,6 @@ pub fn describe_timestamp(ms: i64, now_ms: i64) -> String {
         _ if distance < 1000 => format!("{time} (now)"),
         span if ms < now_ms => format!("{time} ({span} ago)"),
         span => format!("{time} ({span} from now)"),
-    }
-}
-
-/// A warning for a number that is probably not meant as milliseconds since the epoch.
-pub fn doubt_timestamp(text: &str) -> Option<String> {
-    match without_mark(text).parse::<i64>().ok()? {
-        number @ 100_000_000..100_000_000_000 => Some(format!(
-            "{number} is read as milliseconds since 1970, but it looks like seconds: for {}, write {number}000",
-            format_timestamp(number * 1000)
-        )),
-        number @ 1..100_000_000 => Some(format!(
-            "{number} is read as milliseconds since 1970, not as an offset"
-        )),
-        number @ ..=-1 => Some(format!(
-            "{number} is read as seconds before now, not as a number of records"
-        )),
-        _ => None,
     }
 }
 
@@ -173,7 +178,9 @@ mod tests {
             ("2000-02-29 12:00", 951_825_600_000),
             ("@-2h", NOW - 7_200_000),
             ("now", NOW),
-            ("12345", 12_345),
+            ("0", 0),
+            ("1970-01-01T00:00:01.500Z", 1500),
+            ("1000000000000", NOW),
             ("-2h", NOW - 7_200_000),
         ] {
             assert_eq!(parse_timestamp(text, NOW), Ok(ms), "{text}");
@@ -181,26 +188,22 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_explained_and_seconds_get_a_warning() {
+    fn a_time_is_explained_and_doubtful_numbers_are_errors() {
         assert_eq!(
             describe_timestamp(NOW - 7_200_000, NOW),
             "2001-09-08T23:46:40Z (2.0 h ago)"
         );
         assert_eq!(format_timestamp_ms(NOW + 7), "2001-09-09T01:46:40.007Z");
-        let doubt = doubt_timestamp("@1000000000").unwrap();
-        assert!(doubt.ends_with("for 2001-09-09T01:46:40Z, write 1000000000000"));
-        assert!(
-            doubt_timestamp("1500")
-                .unwrap()
-                .contains("not as an offset")
-        );
-        assert!(
-            doubt_timestamp("-5")
-                .unwrap()
-                .contains("seconds before now")
-        );
-        for text in ["0", "1000000000000", "-2h", "2026-11-23"] {
-            assert_eq!(doubt_timestamp(text), None, "{text}");
+        for (text, advice) in [
+            (
+                "@1000000000",
+                "for 2001-09-09T01:46:40Z, write 1000000000000",
+            ),
+            ("1500", "if you mean 1970-01-01T00:00:01.500Z, write that"),
+            ("-5", "write -5s or -5h"),
+        ] {
+            let error = parse_timestamp(text, NOW).unwrap_err();
+            assert!(error.ends_with(advice), "{error}");
         }
     }
 

@@ -229,7 +229,7 @@ fn a_setting_for_a_listener_that_does_not_exist_or_cannot_have_it_causes_a_warni
             KEY,
             "listener.name.external.ssl.client.auth=required",
             "listener.name.ssl.max.connections=5",
-            "listener.name.ssl.ssl.client.auht=required",
+            "listener.name.ssl.unknown=required",
             "listener.name.ssl.ssl.provider=x",
         ],
     );
@@ -238,7 +238,7 @@ fn a_setting_for_a_listener_that_does_not_exist_or_cannot_have_it_causes_a_warni
         [
             "listener.name.external.ssl.client.auth (flag --set) has no effect: there is no such listener \
              (configured listeners: SSL)",
-            "ignoring unsupported settings: listener.name.ssl.max.connections, listener.name.ssl.ssl.client.auht",
+            "ignoring unsupported settings: listener.name.ssl.max.connections, listener.name.ssl.unknown",
         ]
     );
 }

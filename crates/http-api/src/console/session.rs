@@ -50,7 +50,9 @@ fn by_cookie(
     let now_ms = services.broker.clock.now_ms();
     services
         .sign_in
-        .resume_session(connection, token, &secret.0, now_ms)
+        .resume_session(connection, token, &secret.0, now_ms, || {
+            single_sign_on::named_groups(&image)
+        })
 }
 
 /// Without a token, the session ends.

@@ -175,7 +175,7 @@ impl SignInStep<'_> {
                 .filter(|it| it.len() <= TOKEN_BYTES_MAX)
         };
         let token = sealed(&claims).or_else(|| {
-            keep_named_groups(&mut claims, &image);
+            claims.keep_groups(&named_groups(&image));
             sealed(&claims)
         });
         Ok((
@@ -205,17 +205,18 @@ impl SignInStep<'_> {
     }
 }
 
-/// Leaves out the groups that make no difference at present.
-fn keep_named_groups(claims: &mut SessionClaims, image: &MetadataImage) {
+/// The groups that make a difference at present.
+pub(super) fn named_groups(image: &MetadataImage) -> BTreeSet<&str> {
     let of_tenants = image
         .tenants()
         .iter()
         .flat_map(|it| it.admins.iter().chain(&it.members));
-    let named = BTreeSet::from_iter(image.acls().map(|it| &it.1.principal).chain(of_tenants));
-    claims
-        .groups
-        .iter_mut()
-        .for_each(|all| all.retain(|it| named.contains(it)));
+    let principals = image.acls().map(|it| &it.1.principal).chain(of_tenants);
+    BTreeSet::from_iter(
+        principals
+            .map(String::as_str)
+            .filter(|it| it.starts_with("Group:")),
+    )
 }
 
 /// An endpoint can have a query of its own.

@@ -1,9 +1,7 @@
 //! Small parts that many pages have.
 
 use maud::{Markup, Render, html};
-use ottla_client::text::timestamps::{
-    describe_timestamp, doubt_timestamp, format_timestamp_ms, parse_timestamp,
-};
+use ottla_client::text::timestamps::{describe_timestamp, format_timestamp_ms, parse_timestamp};
 
 use super::shell_command::ShellCommand;
 use super::text::{DASH, shown, shown_message};
@@ -51,7 +49,6 @@ pub(super) fn understood_time(visit: &PageRequest, text: &str) -> Markup {
         @if let Ok(ms) = parse_timestamp(text, now_ms) {
             p.muted { "The time " code { (shown(text)) } " means " (describe_timestamp(ms, now_ms)) "." }
         }
-        @if let Some(doubt) = doubt_timestamp(text) { (warning(&format!("{doubt}."))) }
     }
 }
 

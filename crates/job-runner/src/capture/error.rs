@@ -64,6 +64,11 @@ pub(crate) enum CaptureError {
     Dropped,
     #[error("the offsets of the table have been replaced")]
     OffsetsReplaced,
+    #[error(
+        "another program has committed to the table, so the brokers can no longer delete its old rows: give the capture \
+         `--retention forever`, and delete them with that program"
+    )]
+    RetentionImpossible,
     #[error("other writers keep changing the table")]
     Contended,
     #[error("this broker no longer runs the writer")]

@@ -119,13 +119,13 @@ impl<'a> Table<'a> {
         let Some((version, json)) = self.folder.read_newest().await? else {
             return Ok(None);
         };
-        Ok(Some(
-            self.loaded(
-                self.computed(move || Ok(TableMetadata::parse(&json)?))
-                    .await?,
-                version,
-            ),
-        ))
+        let metadata = self.computed(move || Ok(TableMetadata::parse(&json)?));
+        let table = self.loaded(metadata.await?, version);
+        // A capture adds no rows that it could not delete as its definition says.
+        if self.rules.retention_ms.is_some() && !table.needs_upkeep() {
+            return Err(CaptureError::RetentionImpossible);
+        }
+        Ok(Some(table))
     }
 
     pub(super) async fn reload(&self) -> Result<LoadedTable, CaptureError> {

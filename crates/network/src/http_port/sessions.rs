@@ -2,6 +2,8 @@
 //! `ottla.http.session.ms` have passed or the user's password is changed or deleted. The tokens of an identity provider
 //! are exchanged in the same way.
 
+use std::collections::BTreeSet;
+
 use ottla_security::oauth::TokenError;
 use ottla_security::oauth::open_id::{IssuedTokens, OpenIdError, OpenIdSettings, PendingSignIn};
 use ottla_security::principal::Principal;
@@ -36,6 +38,7 @@ impl HttpSignIn {
             principal: (kind, name),
             begun_ms: now_ms,
             groups: None,
+            named_groups_digest: None,
         };
         Ok((caller, claims.seal(cluster_secret, &credentials)))
     }
@@ -72,22 +75,27 @@ impl HttpSignIn {
             principal: (kind, name),
             begun_ms: now_ms,
             groups: Some(token.groups),
+            named_groups_digest: None,
         })
     }
 
-    /// `None` if the session has ended, or never was one.
-    pub fn resume_session(
+    /// `None` if the session has ended, or never was one. `named_groups` returns the groups that ACLs and tenants name.
+    pub fn resume_session<'a>(
         &self,
         connection: &HttpConnection,
         token: &str,
         cluster_secret: &[u8],
         now_ms: i64,
+        named_groups: impl FnOnce() -> BTreeSet<&'a str>,
     ) -> Option<HttpCaller> {
         let open_id = self.config.http.open_id.as_ref();
         let claims = SessionClaims::open(token, cluster_secret, |it| match it.groups {
             Some(_) => open_id.map(OpenIdSettings::credentials).unwrap_or_default(),
             None => self.credentials(&it.user),
         })?;
+        if claims.may_lack_group(named_groups) {
+            return None;
+        }
         let (method, session_ms) = match claims.groups {
             Some(_) => (OPEN_ID_METHOD, open_id?.session_ms),
             None => (METHOD, self.config.http.session_ms),

@@ -103,6 +103,12 @@ pub(super) fn read(disk: &dyn Disk, directory: &Path) -> io::Result<WalContent> 
     Ok(WalContent::of([read_file(FILES[0])?, read_file(FILES[1])?]))
 }
 
+/// Whether a file of a WAL may be there, whatever `meta.properties` says.
+pub(crate) fn may_exist(disk: &dyn Disk, directory: &Path) -> bool {
+    let is_absent = |name| matches!(disk.exists(&directory.join(name)), Ok(false));
+    !FILES.into_iter().all(is_absent)
+}
+
 /// Removes the WAL, or what exists of it. All its frames must be durable in their segments.
 pub(super) fn remove(dir: &DirShared) -> io::Result<()> {
     dir.record_wal(false)?;

@@ -15,7 +15,7 @@
 //! the [`checkpoint`] thread, and the [`replay`]. `write_path/logging.rs` decides which appends use the WAL.
 
 pub(crate) mod checkpoint;
-mod files;
+pub(crate) mod files;
 mod format;
 mod queue;
 pub(crate) mod replay;

@@ -90,9 +90,12 @@ scenario("searches match what is shown, in any format, and times are local", asy
   assert.equal(await time.textContent(), "2026-01-02 00:00:00.123");
   await search(visitor, "orders", { path: ".nmae == x" });
   assert.match(await visitor.text(".summary"), /None of these records has the path \.nmae/);
-  await search(visitor, "orders", { "key-format": "int32", key: "7", at: "@1798459200", order: "oldest" });
+  visitor.allow(400);
+  await search(visitor, "orders", { at: "@1798459200" });
+  assert.match(await visitor.text(), /looks like seconds[^]*write 1798459200000/);
+  await search(visitor, "orders", { "key-format": "int32", key: "7", at: "@1000000000000", order: "oldest" });
   assert.deepEqual(await values(visitor), ["=1+1"]);
-  assert.match(await visitor.text(), /means 1970-01-21[^]*looks like seconds/);
+  assert.match(await visitor.text(), /means 2001-09-09/);
   assert.equal(await visitor.text(".cluster-name.red"), "Production");
   assert.match(await visitor.page.title(), /orders · Production/);
 });

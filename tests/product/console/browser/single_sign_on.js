@@ -82,8 +82,17 @@ scenario("a user gets the permissions of the token's groups, and signs out of bo
 });
 
 scenario("a user with hundreds of groups keeps those that matter", async (visitor) => {
-  await signIn(visitor, { access: { groups: [...Array.from({ length: 200 }, () => crypto.randomUUID()), "team"] } });
+  const groups = [...Array.from({ length: 200 }, () => crypto.randomUUID()), "team"];
+  await signIn(visitor, { access: { groups } });
   assert.match(await visitor.text(), /orders/);
+  ottla("acl", "create", "--allow", "User:bob", "--operation", "describe", "--topic", "orders");
+  await visitor.open("/ui/topics", consoleUrl);
+  assert.match(await visitor.text(), /orders/);
+  ottla("acl", "create", "--deny", `Group:${groups[0]}`, "--operation", "describe", "--topic", "orders");
+  await visitor.open("/ui/topics", consoleUrl);
+  assert.equal(await visitor.text("h1"), "Sign in");
+  await signIn(visitor, { access: { groups } });
+  assert.deepEqual(await visitor.page.locator("tbody a.name").allTextContents(), []);
 });
 
 scenario("a link cannot lead to another site afterwards", async (visitor) => {

@@ -4,7 +4,8 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
-use ottla_client::Client;
+use ottla_client::{Client, ClientError};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::state::CopyMethod;
 
 use super::definitions::{ClusterDefinitions, DefinitionKind};
@@ -264,26 +265,40 @@ async fn export_all(client: &Client) -> Result<(), CommandError> {
         ],
     );
     let mut present = ClusterDefinitions::of_cluster(client, &none, &kinds).await?;
-    // Older brokers cannot list them, and the user may have permission only for the rest.
-    if let Err(error) = present.read_groups(client, &none, true).await {
-        present.groups.clear();
-        message!(
-            "warning: the settings of groups are not exported: {}",
-            escaped(&error.to_string())
-        );
-    }
-    match tenants::read(client).await {
-        Ok(tenants) => present.tenants = tenants,
-        Err(error) => message!(
-            "warning: tenants are not exported: {}",
-            escaped(&error.to_string())
-        ),
-    }
+    let groups = present.read_groups(client, &none, true).await;
+    let is_without_groups = is_denied(groups, "jobs and the settings of groups")?;
+    let tenants = tenants::read(client).await.map(|it| present.tenants = it);
+    let is_without_tenants = is_denied(tenants, "tenants")?;
     message!(
         "note: an export never contains {}",
         CopyMethod::Export.left_out()
     );
     let mut output = Output::new();
     output.bytes(export::to_toml(&present).as_bytes())?;
-    Ok(output.finish()?)
+    output.finish()?;
+    if is_without_groups || is_without_tenants {
+        return Err(CommandError::PartlyFailed);
+    }
+    Ok(())
+}
+
+/// A user who lacks the permission for a part of an export still gets the rest. Older brokers do not have these parts.
+fn is_denied(read: Result<(), ClientError>, part: &str) -> Result<bool, ClientError> {
+    use ErrorCode::{ClusterAuthorizationFailed, GroupAuthorizationFailed};
+    match read {
+        Err(error)
+            if matches!(
+                error.code(),
+                Some(ClusterAuthorizationFailed | GroupAuthorizationFailed)
+            ) =>
+        {
+            message!(
+                "ottla: the export lacks {part}: {}",
+                escaped(&error.to_string())
+            );
+            Ok(true)
+        }
+        Err(error) if !error.is_unsupported() => Err(error),
+        _ => Ok(false),
+    }
 }

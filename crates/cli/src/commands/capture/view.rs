@@ -31,7 +31,7 @@ pub(crate) struct ViewCaptureArgs {
     #[arg(long, value_enum, ignore_case = true, default_value = "duckdb")]
     engine: Engine,
 
-    /// How the engine names the table, such as CATALOG.ottla.NAME; Spark needs it [default: the table's location]
+    /// How the engine names the table, such as CATALOG.ottla.NAME; Spark and an outside catalog need it [default: the table's location]
     #[arg(long, value_name = "SQL", required_if_eq("engine", "spark"))]
     table: Option<String>,
 
@@ -76,12 +76,13 @@ impl ViewCaptureArgs {
             Engine::Duckdb => SqlDialect::DuckDb,
             Engine::Spark => SqlDialect::Spark,
         };
-        let source = self.table.unwrap_or(scan);
-        if source.ends_with(".metadata.json')") {
-            message!(
-                "warning: this view reads only the present snapshot: to follow the table, name it in your catalog with --table"
-            );
+        if self.table.is_none() && scan.ends_with(".metadata.json')") {
+            return Err(CommandError::Usage(format!(
+                "the table of {name} is in an outside catalog, so a view of its location would never show a newer row: add \
+                 --table with the name that the engine uses for it, such as CATALOG.NAMESPACE.{name}"
+            )));
         }
+        let source = self.table.unwrap_or(scan);
         if described
             .job
             .configs

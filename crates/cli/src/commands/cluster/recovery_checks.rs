@@ -71,7 +71,7 @@ fn seeds(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .recoveries
         .iter()
         .filter(|(_, it)| is_cluster && it.lacks_seeds);
-    let reason = "with an empty disk, these brokers could found a second cluster, because they have no seeds";
+    let reason = "with an empty disk, these brokers might not find their cluster, because they have no seeds";
     let next = "add the inter-broker addresses of the other brokers to their ottla.peer.seeds";
     Note.finding("no-seeds", reason, next)
         .about(lacking.map(|(node, _)| node.to_string()).collect())

@@ -149,15 +149,20 @@ impl DumpSession<'_> {
             .canonicalize()
             .unwrap_or_else(|_| file.path.clone());
         if let Some(directory) = path.ancestors().nth(2).filter(|it| *it != self.logged.0) {
-            let logged = LoggedFrames::read(&RealDisk, directory).unwrap_or_else(|error| {
-                // The segment may be a copy in another program's directory.
-                message!(
-                    "ottla: {}: the newest records may be missing, because the write-ahead log cannot be read: {error}",
-                    directory.display()
+            let logged = LoggedFrames::read(&RealDisk, directory);
+            let problem = match &logged {
+                Ok(logged) => logged.is_damaged.then(|| "is corrupt".to_owned()),
+                Err(error) => Some(format!("cannot be read: {error}")),
+            };
+            if let Some(problem) = problem {
+                self.report_corrupt(
+                    &directory.display().to_string(),
+                    &format!(
+                        "the newest records may be missing, because the write-ahead log {problem}"
+                    ),
                 );
-                LoggedFrames::default()
-            });
-            self.logged = (directory.to_owned(), logged);
+            }
+            self.logged = (directory.to_owned(), logged.unwrap_or_default());
         }
         let found = match Frames::open(&RealDisk, &path, files::valid_bytes(file), &self.logged.1) {
             Ok(found) => found,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla_client::{Client, IsolationLevel};
+use ottla_client::{Client, ClientError, IsolationLevel};
 use ottla_job_rules::placement::base_of_keys;
+use ottla_protocol::ErrorCode;
 
 use crate::countdown::Countdown;
 use crate::escape::escaped;
@@ -19,29 +20,45 @@ pub(super) async fn kept_placement(
     client: &Client,
     source: &str,
     targets: &[String],
-) -> Option<String> {
-    let admin = client.admin();
-    let count_of =
-        async |topic: &str| Some(admin.describe_topic(topic).await.ok()?.partitions.len());
-    let (source_count, mut items) = (count_of(source).await?, Vec::new());
+) -> Result<Option<String>, CommandError> {
+    let Some(source_count) = partition_count(client, source).await? else {
+        return Ok(None);
+    };
+    let mut items = Vec::new();
     for target in targets {
-        let Some(count) = count_of(target).await.filter(|it| *it > 1) else {
+        let Some(count @ 2..) = partition_count(client, target).await? else {
             continue;
         };
-        match newest_keys(client, target, count).await {
-            Ok(keys) => {
-                let base = base_of_keys(&keys, source_count, count);
-                let base = base.filter(|it| *it > 0 || count == source_count);
-                items.extend(base.map(|it| format!("{target}:{it}")));
-            }
-            Err(_) => message!(
-                "warning: the keys that topic {} already has could not be read, so the function may put them into other \
-                 partitions: check that the topic is available, and that you have permission to read it",
+        let keys = newest_keys(client, target, count).await.map_err(|error| {
+            let CommandError::Failed(cause) = error else {
+                return error;
+            };
+            CommandError::Failed(format!(
+                "the function could move the keys of topic {} to other partitions, because they cannot be read: {cause}\n\
+                 ottla: run the command when the topic is available and you have the READ permission on it, or choose a \
+                 rule with --partitioner",
                 escaped(target)
-            ),
-        }
+            ))
+        })?;
+        let base = base_of_keys(&keys, source_count, count);
+        let base = base.filter(|it| *it > 0 || count == source_count);
+        items.extend(base.map(|it| format!("{target}:{it}")));
     }
-    (!items.is_empty()).then(|| items.join(","))
+    Ok((!items.is_empty()).then(|| items.join(",")))
+}
+
+/// Returns `None` if the topic does not exist for this user. The cluster then decides about the function.
+async fn partition_count(client: &Client, topic: &str) -> Result<Option<usize>, ClientError> {
+    use ErrorCode::{InvalidTopicException, TopicAuthorizationFailed, UnknownTopicOrPartition};
+    match client.admin().describe_topic(topic).await {
+        Ok(described) => Ok(Some(described.partitions.len())),
+        Err(error) => match error.code() {
+            Some(UnknownTopicOrPartition | InvalidTopicException | TopicAuthorizationFailed) => {
+                Ok(None)
+            }
+            _ => Err(error),
+        },
+    }
 }
 
 /// Each key comes with its partition.

@@ -111,9 +111,6 @@ impl CreateFunctionArgs {
     async fn run(self) -> Result<(), CommandError> {
         let (mut configs, module) = self.program.read_required()?;
         let client = self.job.connect().await?;
-        if let Some(code) = module {
-            upload(&client, &code).await?;
-        }
         configs.extend([
             (FUNCTION_TOPIC, Some(self.job.topic.clone())),
             (FUNCTION_TO, Some(self.to.join(","))),
@@ -121,8 +118,11 @@ impl CreateFunctionArgs {
         ]);
         if self.partitioner.is_some() {
             configs.insert(FUNCTION_PARTITIONER, self.partitioner);
-        } else if let Some(kept) = kept_placement(&client, &self.job.topic, &self.to).await {
+        } else if let Some(kept) = kept_placement(&client, &self.job.topic, &self.to).await? {
             configs.insert(PLACEMENT, Some(kept));
+        }
+        if let Some(code) = module {
+            upload(&client, &code).await?;
         }
         self.job.create(&client, JobKind::Function, configs).await?;
         message!("created function {}", self.job.name);

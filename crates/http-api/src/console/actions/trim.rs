@@ -138,6 +138,7 @@ impl ConsoleAction for DeleteRecordsAction {
                     "This time is in the future. To delete all records, enter latest.",
                 ));
             }
+            (_, Err(why)) if before.starts_with('@') => return Err(PageError::invalid(why)),
             _ => {
                 return Err(PageError::invalid(
                     "Enter an offset such as 1500, a time such as -7d or 2026-11-23, or latest.",

@@ -255,7 +255,10 @@ fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
         _ if visit.query.has(AFTER) => ranges(AFTER).map(SearchStart::After),
         _ if text.is_empty() => Ok(SearchStart::Edge),
         Ok(offset @ 0..) => Ok(SearchStart::Offset(Offset(offset))),
-        _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|_| {
+        _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|why| {
+            if text.starts_with('@') {
+                return PageError::invalid(why);
+            }
             PageError::invalid(
                 "The start position must be an offset such as 1500, or a time such as -2h, 2026-11-23 or \
                  2026-11-23T10:00:00Z.",
