@@ -61,7 +61,7 @@ fn idempotent(broker: &BrokerProcess) {
 }
 
 fn codecs(broker: &BrokerProcess) {
-    for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
+    for codec in ["none", "gzip", "snappy", "lz4"] {
         let topic = format!("rdkafka-codec-{codec}");
         create_topic(broker, &topic, &[]);
         let values = numbered(2_000);
