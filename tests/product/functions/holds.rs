@@ -202,7 +202,7 @@ fn a_tenant_short_of_storage_gives_up_a_backlog_but_no_delayed_record() {
     let impatient = "--value 1 -X delivery.timeout.ms=1000 -X request.timeout.ms=500";
     broker.expect_error(
         &format!("produce acme.later {impatient}"),
-        "NOT_ENOUGH_REPLICAS",
+        "pending delayed records",
     );
     broker.run("produce acme.out --value 1");
     assert_eq!(broker.values("acme.later").len(), 1);

@@ -257,8 +257,12 @@ impl PendingProduce {
                 }
                 Ok(Ok(Err(error))) => {
                     answer.error_code = append_error(&error).code();
-                    if let AppendError::Rejected(_) = error {
-                        answer.log_start_offset = log_start_offset.0;
+                    match error {
+                        AppendError::Rejected(_) => answer.log_start_offset = log_start_offset.0,
+                        AppendError::NoRoom(why) if self.version >= FIRST_WITH_RECORD_ERRORS => {
+                            answer.error_message = Some(StrBytes::from_string(why.to_string()));
+                        }
+                        _ => {}
                     }
                 }
                 Err(_elapsed) => answer.error_code = ErrorCode::RequestTimedOut.code(),
