@@ -114,7 +114,7 @@ impl DeadLetterQueue {
             ends.push((partition, end));
         }
         Ok(DeadLetterQueue {
-            ledger: Ledger::open(&client, &described, group, limits, &notify).await?,
+            ledger: Ledger::open(&client, &described, group, limits).await?,
             notify: Box::new(notify),
             limits,
             group: group.to_owned(),

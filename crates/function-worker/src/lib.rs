@@ -1,4 +1,4 @@
-//! The worker process, which is the only place where users' code is parsed or run.
+//! The worker process, which is the only place where users' code is run, or parsed on a broker.
 //!
 //! A broker starts it as `ottla function-worker`, with an empty environment and three pipes. It may end at any time: jaq
 //! aborts when it runs out of memory or stack, and a timer ends the process when a record takes too long.
@@ -13,4 +13,5 @@ mod log;
 mod wasm;
 mod worker;
 
+pub use jq::keeps_keys;
 pub use worker::run;

@@ -319,8 +319,7 @@ fn a_backup_waits_for_open_transactions_but_not_for_later_ones() {
     let access = RecordAccess::at(&site.0);
     let begin = |id| {
         access.runtime.block_on(async {
-            let mut producer =
-                TestTransactionalProducer::begin(&access.client, id, "orders", 0).await;
+            let producer = TestTransactionalProducer::begin(&access.client, id, "orders", 0).await;
             producer.write(1, id.as_bytes()).await;
             producer
         })

@@ -70,10 +70,7 @@ fn growing_source() {
     broker.run("topic create hashed -p 2");
     broker.function("create f --topic a --to b", ".").succeed();
     broker
-        .function(
-            "create g --topic a --to hashed --partitioner murmur2",
-            ".key |= ascii_downcase",
-        )
+        .function("create g --topic a --to hashed", ".key |= ascii_downcase")
         .succeed();
     // This producer has a partitioner of its own.
     let produce = |partition: usize, prefix: &str| {
@@ -97,6 +94,10 @@ fn growing_source() {
     assert_eq!(places(&broker, "b", 60), before);
     produce(0, "K");
     assert_eq!(places(&broker, "hashed", 80).len(), 20);
+    let enable =
+        |topic: &str| format!("config alter topic {topic} --set ottla.expected.offsets=true");
+    broker.expect_error(&enable("a"), "would overlook the records");
+    broker.run(&enable("hashed"));
 }
 
 fn compression() {

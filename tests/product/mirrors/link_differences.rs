@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_tests::metrics_page::{http_address, metric};
 use ottla_tests::transactional::TestTransactionalProducer;
-use ottla_tests::wait::{poll_at, until};
+use ottla_tests::wait::poll_at;
 use ottla_tests::{ClusterProcesses, Suite};
 
 use crate::product::common::link_site::{Site, settings, start, with_authorizer};

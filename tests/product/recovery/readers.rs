@@ -1,13 +1,16 @@
 //! The readers of a partition that continues without its last records.
 
+use ottla_tests::registry::RegistryClient;
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerSettings, ClusterProcesses, Suite, idle_member, standalone_cases};
 use rustix::process::Signal;
+use serde_json::json;
 
 use crate::product::common::run::{
     SETTLED_WITHIN, json_lines, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
 };
 use crate::product::common::tiered_topic::eventually;
+use crate::product::gateway::run::HttpConsumer;
 
 pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(
@@ -49,10 +52,17 @@ fn no_reader_skips_the_records_that_reuse_lost_offsets() {
     let running = ottla_at(&at, "consume t --group running --from earliest");
     let running = running.spawn(&directory.path().join("log"));
     let running = running.expect("it starts");
+    let http = RegistryClient::of(&cluster.brokers()[2]);
+    let assigned = HttpConsumer::new(&http, "assigned", &json!({"auto.commit.enable": "false"}));
+    assigned.change(
+        "POST /assignments",
+        &json!({"partitions": [{"topic": "t", "partition": 0}]}),
+    );
     let read_all = |count: u32, end: i64| {
         run(&format!("consume t --share-group queue --count {count}"));
         run("consume t --group stopped --from earliest --exit-at-end");
         run("capture flush c");
+        assigned.records(count as usize);
         for group in ["queue", "stopped", "running"] {
             eventually(group, || committed(&at, group) == Some(end));
         }
@@ -80,6 +90,10 @@ fn no_reader_skips_the_records_that_reuse_lost_offsets() {
     let new = Vec::from_iter((1000..1060).map(|it| it.to_string()));
     assert_eq!(run("consume t --group stopped --exit-at-end").lines(), new);
     assert_eq!(run("consume t --share-group queue --count 60").lines(), new);
+    assert_eq!(
+        assigned.values(60),
+        Vec::from_iter((1000..1060).map(|it| json!(it)))
+    );
     eventually("the running member reads every new record", || {
         let log = running.log();
         new.iter().all(|it| log.lines().any(|line| line == it))

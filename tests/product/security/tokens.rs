@@ -7,6 +7,7 @@ use ottla_tests::registry::RegistryClient;
 use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
 use serde_json::{Value, json};
 
+use crate::product::gateway::run::cluster_path;
 use crate::product::security::authorization_server::{now, shared};
 use crate::product::security::clients::{self, Credentials};
 use crate::product::security::settings;
@@ -30,7 +31,7 @@ pub(crate) fn add_to(suite: &mut Suite) {
     suite.case("the_authorization_server_gets_another_key", replaced_key);
     suite.case("the_command_line_has_tokens", command_line);
     suite.case("the_registry_takes_access_tokens", registry);
-    standalone_cases!(suite; a_token_whose_groups_are_elsewhere_is_rejected);
+    standalone_cases!(suite; a_token_whose_groups_are_elsewhere_is_rejected, a_job_does_not_evade_an_acl_that_denies_a_group);
 }
 
 fn a_token_whose_groups_are_elsewhere_is_rejected() {
@@ -49,6 +50,37 @@ fn a_token_whose_groups_are_elsewhere_is_rejected() {
         let message = with(claim).fail("GET /topics", &Value::Null, 401);
         assert!(message.contains("limit the groups"), "{message}");
     }
+}
+
+fn a_job_does_not_evade_an_acl_that_denies_a_group() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let settings = settings()
+        .with("ottla.sasl.oauthbearer.groups.claim.name", "groups")
+        .with("authorizer.class.name", authorizer)
+        .with("allow.everyone.if.no.acl.found", "true");
+    let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
+    let member_of = |group: &str| {
+        let token = shared().token(&[("groups", json!([group]))]);
+        RegistryClient::of(&broker).with(&format!("Authorization: Bearer {token}"))
+    };
+    let staff = member_of("staff");
+    let cluster = cluster_path(&staff);
+    staff.succeed(
+        &format!("POST {cluster}/topics"),
+        &json!({"topic_name": "salaries"}),
+    );
+    for (principal, permission) in [("User:*", "ALLOW"), ("Group:contractors", "DENY")] {
+        let acl = json!({
+            "resource_type": "TOPIC", "resource_name": "salaries", "pattern_type": "LITERAL",
+            "principal": principal, "host": "*", "operation": "WRITE", "permission": permission,
+        });
+        staff.succeed(&format!("POST {cluster}/acls"), &acl);
+    }
+    let create = format!("POST {cluster}/topics");
+    let waiting = json!({"topic_name": "later", "configs": [{"name": "ottla.forward.to", "value": "salaries"}]});
+    let message = member_of("contractors").fail(&create, &waiting, 40301);
+    assert!(message.contains("denies one of your groups"), "{message}");
+    staff.succeed(&create, &waiting);
 }
 
 fn registry(broker: &BrokerProcess) {

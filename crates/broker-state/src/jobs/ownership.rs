@@ -204,13 +204,6 @@ impl JobClient<'_> {
     /// The client as the user of a job with these topics.
     fn claim(&self, topics: &JobTopics<'_>) -> Result<JobPrincipal, MetadataError> {
         let (own, JobTopics { sources, targets }) = (self.own_principal(), topics);
-        let Some(missing) = own.obstacle(
-            self.broker,
-            sources.iter().copied(),
-            targets.iter().copied(),
-        ) else {
-            return Ok(own);
-        };
         let security = &self.broker.security;
         let reads = sources
             .iter()
@@ -221,7 +214,7 @@ impl JobClient<'_> {
         let denied = reads
             .chain(writes)
             .find(|it| !security.authorizer.allows(self.peer, it.0, it.1));
-        let note = if let Some((operation, resource)) = denied {
+        if let Some((operation, resource)) = denied {
             let rejection = Rejection {
                 api: self.api,
                 operation,
@@ -229,11 +222,21 @@ impl JobClient<'_> {
                 is_trial: false,
             };
             security.audit.rejected(self.peer, &rejection);
-            ""
-        } else {
-            ", and the groups of an access token do not count for a job"
+        }
+        let missing = own.obstacle(
+            self.broker,
+            sources.iter().copied(),
+            targets.iter().copied(),
+        );
+        let why = match (missing, denied) {
+            (None, None) => return Ok(own),
+            (None, Some(_)) => "an ACL denies one of your groups a topic of the job".to_owned(),
+            (Some(missing), Some(_)) => missing,
+            (Some(missing), None) => {
+                format!("{missing}, and the groups of an access token do not count for a job")
+            }
         };
-        let text = format!("a job runs with the permissions of its user, but {missing}{note}");
+        let text = format!("a job runs with the permissions of its user, but {why}");
         Err(MetadataError::new(
             ErrorCode::TopicAuthorizationFailed,
             text,

@@ -1,7 +1,7 @@
 //! The read position of a partition, and how responses change it. Pure.
 
 use ottla_protocol::records::{BatchError, Batches};
-use ottla_protocol::{ErrorCode, Offset};
+use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
 use tokio::time::Instant;
 
 use super::batch_filter::BatchFilter;
@@ -20,6 +20,8 @@ pub(super) struct PartitionCursor {
     state: CursorState,
     /// The position was looked up, and no fetch has succeeded since.
     is_after_lookup: bool,
+    /// That of the last batch. It is kept only if the reset policy allows the position to go back after a truncation.
+    last_epoch: Option<LeaderEpoch>,
     failures: u32,
     not_before: Option<Instant>,
 }
@@ -57,6 +59,7 @@ impl PartitionCursor {
                 .resolve()
                 .map_or_else(CursorState::LookupNeeded, CursorState::Ready),
             is_after_lookup: false,
+            last_epoch: None,
             failures: 0,
             not_before: None,
         }
@@ -64,6 +67,10 @@ impl PartitionCursor {
 
     pub(super) fn partition(&self) -> &TopicPartition {
         &self.partition
+    }
+
+    pub(super) fn last_epoch(&self) -> Option<LeaderEpoch> {
+        self.last_epoch
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -107,7 +114,7 @@ impl PartitionCursor {
         let CursorState::LookingUp(spec) = self.state else {
             return CursorAction::Nothing;
         };
-        self.is_after_lookup = true;
+        (self.is_after_lookup, self.last_epoch) = (true, None);
         match found {
             Ok(found) if found.offset >= Offset::ZERO => {
                 self.state = CursorState::Ready(found.offset)
@@ -189,6 +196,10 @@ impl PartitionCursor {
     ) -> CursorAction {
         self.failures = 0;
         self.not_before = None;
+        if let Some(end) = response.diverges_at {
+            (self.state, self.last_epoch) = (CursorState::Ready(end.min(offset)), None);
+            return CursorAction::Nothing;
+        }
         let mut visibility = BatchFilter::new(config.isolation, response.aborted);
         let (mut next_offset, mut visible) = (offset, Vec::new());
         for batch in Batches(response.records) {
@@ -208,6 +219,8 @@ impl PartitionCursor {
                 continue;
             }
             next_offset = batch.header.next_offset();
+            self.last_epoch = Some(batch.header.partition_leader_epoch)
+                .filter(|it| it.0 >= 0 && config.offset_reset != OffsetResetPolicy::Fail);
             if is_visible {
                 visible.push(batch);
             }
@@ -260,7 +273,6 @@ fn means_stale_metadata(code: ErrorCode) -> bool {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use ottla_protocol::LeaderEpoch;
     use ottla_protocol::records::{BatchBuilder, Compression};
 
     use super::*;
@@ -287,6 +299,7 @@ mod tests {
             log_start_offset: Offset(0),
             aborted: Vec::new(),
             records: Bytes::from(records),
+            diverges_at: None,
         }
     }
 

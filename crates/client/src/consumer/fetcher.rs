@@ -18,7 +18,7 @@ use super::config::{ConsumerConfig, StartFrom};
 use super::cursor::{CursorAction, PartitionCursor};
 use super::error::ConsumerError;
 use super::fetched::FetchedRecords;
-use super::request::{self, FetchResult, FetchTargets};
+use super::request::{self, FetchPosition, FetchResult, FetchTargets};
 use crate::admin::ListedOffset;
 use crate::client::{Client, IfMissing, PerPartition};
 use crate::error::ClientError;
@@ -194,11 +194,14 @@ impl Fetcher {
                 }
                 Some(leader) if self.fetching.contains(&leader) => {}
                 Some(leader) => {
-                    let offset = cursor.begin_fetch();
+                    let last_epoch = cursor.last_epoch();
+                    let position = cursor
+                        .begin_fetch()
+                        .map(|offset| FetchPosition { offset, last_epoch });
                     groups
                         .entry(leader)
                         .or_default()
-                        .extend(offset.map(|offset| (partition, offset)));
+                        .extend(position.map(|it| (partition, it)));
                 }
             }
         }

@@ -37,5 +37,6 @@ pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
 pub use lookup::{KeyLookup, KeyPlace, LookupError, Partitioner};
 pub use lookup_page::LookupPage;
+pub use request::FetchPosition;
 pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

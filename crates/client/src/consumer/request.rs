@@ -24,8 +24,18 @@ const FIRST_WITH_TOPIC_IDS: i16 = 13;
 /// The session epoch of a request outside any session.
 const NO_SESSION_EPOCH: i32 = -1;
 
-/// Partitions to fetch, each with its fetch offset.
-pub(super) type FetchTargets = Vec<(TopicPartition, Offset)>;
+/// The first version with which a leader reports that its log was truncated below the fetch offset (KIP-320).
+const FIRST_WITH_LAST_EPOCH: i16 = 12;
+
+/// Partitions to fetch, each with its position.
+pub(super) type FetchTargets = Vec<(TopicPartition, FetchPosition)>;
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct FetchPosition {
+    pub offset: Offset,
+    /// That of the batch before the offset, if the leader is to check it.
+    pub last_epoch: Option<LeaderEpoch>,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct PartitionFetchResult {
@@ -35,6 +45,8 @@ pub(super) struct PartitionFetchResult {
     pub(super) log_start_offset: Offset,
     pub(super) aborted: Vec<AbortedTransactionStart>,
     pub(super) records: Bytes,
+    /// The leader lacks the records from this offset on that were fetched before.
+    pub(super) diverges_at: Option<Offset>,
 }
 
 /// The response for all partitions, and the leaders that it names.
@@ -61,7 +73,7 @@ async fn send_fetch(
     config: &ConsumerConfig,
     asked: &FetchTargets,
 ) -> Result<FetchResult, ConnectionError> {
-    let topics = by_topic(view, config, asked);
+    let mut topics = by_topic(view, config, asked);
     let ids = topics
         .iter()
         .map(|topic| (TopicId(topic.topic_id), Arc::from(topic.topic.0.as_str())))
@@ -69,6 +81,11 @@ async fn send_fetch(
     let mut version = connection.versions().latest_usable::<FetchRequest>()?;
     if topics.iter().any(|topic| topic.topic_id.is_nil()) {
         version = version.min(FIRST_WITH_TOPIC_IDS - 1);
+    }
+    if version < FIRST_WITH_LAST_EPOCH {
+        for partition in topics.iter_mut().flat_map(|it| &mut it.partitions) {
+            partition.last_fetched_epoch = -1;
+        }
     }
     let request = FetchRequest::default()
         .with_replica_id(BrokerId(-1))
@@ -87,13 +104,13 @@ async fn send_fetch(
 fn by_topic(view: &ClusterView, config: &ConsumerConfig, asked: &FetchTargets) -> Vec<FetchTopic> {
     let mut topics: Vec<FetchTopic> = Vec::new();
     let mut indexes: BTreeMap<&str, usize> = BTreeMap::new();
-    for (partition, offset) in asked {
+    for (partition, position) in asked {
         let known = view.partition(&partition.topic, partition.partition);
         let fetch = FetchPartition::default()
             .with_partition(partition.partition)
             .with_current_leader_epoch(known.map_or(-1, |known| known.leader_epoch.0))
-            .with_fetch_offset(offset.0)
-            .with_last_fetched_epoch(-1)
+            .with_fetch_offset(position.offset.0)
+            .with_last_fetched_epoch(position.last_epoch.map_or(-1, |it| it.0))
             .with_log_start_offset(-1)
             .with_partition_max_bytes(config.partition_bytes_max);
         // Topics keep the order of the partitions: the broker serves the first one first.
@@ -168,6 +185,7 @@ fn answer(data: &PartitionData, isolation: IsolationLevel) -> PartitionFetchResu
         log_start_offset: Offset(data.log_start_offset),
         aborted,
         records: data.records.clone().unwrap_or_default(),
+        diverges_at: Some(Offset(data.diverging_epoch.end_offset)).filter(|it| *it >= Offset::ZERO),
     }
 }
 
@@ -179,6 +197,7 @@ fn error_response(code: ErrorCode) -> PartitionFetchResult {
         log_start_offset: Offset::NONE,
         aborted: Vec::new(),
         records: Bytes::new(),
+        diverges_at: None,
     }
 }
 

@@ -9,7 +9,7 @@ use super::config::{ConsumerConfig, OffsetResetPolicy, StartFrom};
 use super::cursor::{CursorAction, PartitionCursor};
 use super::error::ConsumerError;
 use super::fetched::FetchedRecords;
-use super::request::{self, FetchResult, FetchTargets, PartitionFetchResult};
+use super::request::{self, FetchPosition, FetchResult, FetchTargets, PartitionFetchResult};
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
 use crate::partition::TopicPartition;
@@ -19,6 +19,8 @@ pub struct PartitionFetch {
     pub partition: TopicPartition,
     pub from: Offset,
     pub outcome: FetchOutcome,
+    /// The log was truncated to this offset, so other records follow it than those that were read.
+    pub diverges_at: Option<Offset>,
 }
 
 #[derive(Clone, Debug)]
@@ -40,6 +42,21 @@ impl Client {
         config: &ConsumerConfig,
         asked: Vec<(TopicPartition, Offset)>,
     ) -> Vec<PartitionFetch> {
+        let unchecked = |offset| FetchPosition {
+            offset,
+            last_epoch: None,
+        };
+        let asked = Vec::from_iter(asked.into_iter().map(|it| (it.0, unchecked(it.1))));
+        self.fetch_positions(leader, config, asked).await
+    }
+
+    /// Like [`fetch_once`](Self::fetch_once), for a reader that has to notice when the log was truncated.
+    pub async fn fetch_positions(
+        &self,
+        leader: Option<NodeId>,
+        config: &ConsumerConfig,
+        asked: Vec<(TopicPartition, FetchPosition)>,
+    ) -> Vec<PartitionFetch> {
         let config = ConsumerConfig {
             offset_reset: OffsetResetPolicy::Fail,
             ..config.clone()
@@ -48,9 +65,11 @@ impl Client {
         for (partition, hint) in &responses.hints {
             self.apply_leader_hint(&partition.topic, partition.partition, hint);
         }
-        let fetches = asked.into_iter().map(|(partition, from)| {
+        let fetches = asked.into_iter().map(|(partition, position)| {
+            let from = position.offset;
             let response = responses.partitions.remove(&partition);
             PartitionFetch {
+                diverges_at: response.as_ref().and_then(|it| it.diverges_at),
                 outcome: outcome(&partition, from, response, &config),
                 partition,
                 from,

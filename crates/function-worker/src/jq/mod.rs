@@ -33,4 +33,5 @@ mod tombstones;
 mod unions;
 mod value;
 
+pub use kept_parts::keeps_keys;
 pub(crate) use program::run;

@@ -114,7 +114,7 @@ async fn append_batch(
     partition: &TopicPartition,
     builder: BatchBuilder,
 ) -> Result<Offset, GatewayError> {
-    let (producers, count) = (&call.service().producers, builder.record_count() as i32);
+    let (producers, count) = (&call.service().producers, builder.record_count());
     let batch = builder.build();
     let mut batch = batch.map_err(|why| GatewayErrorCode::Kafka.because(why.to_string()))?;
     let appended = loop {

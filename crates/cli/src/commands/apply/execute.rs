@@ -6,15 +6,20 @@ use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::{FUNCTION_TO, job_source, job_targets};
+use ottla_protocol::extensions::job_definition::{
+    FUNCTION_JQ, FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOPIC, PLACEMENT, job_source,
+    job_targets,
+};
 use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
 use ottla_protocol::extensions::tenants::parent_of;
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;
+use crate::commands::function::placement::new_placement;
 use crate::commands::function::trial::program_error;
 use crate::countdown::Countdown;
 use crate::escape::escaped;
+use crate::failure::CommandError;
 use crate::topic_configs::alteration;
 
 /// What the cluster would reject. It cannot check ACLs and deletions in advance.
@@ -112,13 +117,47 @@ pub(super) async fn make(
             PlannedChange::DeleteAcl(_) => acl_change::delete(client, acls)
                 .await
                 .and_then(all_succeeded),
-            change => send(client, change, false).await,
+            change => {
+                let change = with_placement(client, change)
+                    .await
+                    .map_err(|error| (made, error))?;
+                send(client, &change, false).await
+            }
         };
         outcome.map_err(|error| (made, error))?;
         made += together.len();
         countdown.set(made as u64);
     }
     Ok(())
+}
+
+/// A new function gets the rule for its keys, as from `ottla function create`.
+async fn with_placement(
+    client: &Client,
+    change: &PlannedChange,
+) -> Result<PlannedChange, ClientError> {
+    let mut change = change.clone();
+    if let PlannedChange::AlterGroup(group, configs) = &mut change {
+        let new = |name: &str| configs.iter().find(|it| it.0 == name)?.2.as_deref();
+        if let (Some(source), Some(targets), None) = (
+            new(FUNCTION_TOPIC),
+            new(FUNCTION_TO),
+            new(FUNCTION_PARTITIONER).or(new(PLACEMENT)),
+        ) {
+            let targets = Vec::from_iter(targets.split(',').map(|it| it.trim().to_owned()));
+            let placement =
+                new_placement(client, (source.trim(), new(FUNCTION_JQ)), &targets).await;
+            let placement = placement.map_err(|error| {
+                let why = match &error {
+                    CommandError::Failed(why) => Some(why.as_str()),
+                    _ => None,
+                };
+                ClientError::rejected(format!("group {group}"), ErrorCode::InvalidConfig, why)
+            })?;
+            configs.extend(placement.map(|it| (PLACEMENT.to_owned(), None, Some(it))));
+        }
+    }
+    Ok(change)
 }
 
 fn acl_of(change: &PlannedChange) -> Option<&AclEntry> {

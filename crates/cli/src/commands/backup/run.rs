@@ -24,6 +24,7 @@ use super::ranges::RecordWait;
 use super::{registry, size};
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
+use crate::durations::parse_duration;
 use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::interruption::unless_interrupted;
@@ -31,7 +32,6 @@ use crate::output::Output;
 use crate::own_tenants::own_tenants;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
-use crate::times::parse_duration;
 
 /// Back up topics with their records, configs, schemas, group offsets, ACLs, users and quotas to a file
 ///

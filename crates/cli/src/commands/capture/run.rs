@@ -25,7 +25,6 @@ use crate::durations::parse_duration;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::scan;
-use crate::topic_configs::read_topics;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A job that waits for less time than this may only be changing its leader, or noticing a change of its configs.
@@ -194,18 +193,6 @@ impl CreateCaptureArgs {
                 connect,
             },
         ) = (self.job.connect().await?, &self.job);
-        let found = read_topics(&client, |it| it == topic)
-            .await
-            .unwrap_or_default();
-        if found.values().any(|it| {
-            it.configs
-                .get("cleanup.policy")
-                .is_some_and(|it| it.contains("compact"))
-        }) {
-            message!(
-                "warning: {topic} is compacted, so the table lacks records that are replaced before they are captured: set min.compaction.lag.ms higher than --every"
-            );
-        }
         if self.dry_run {
             return super::trial::run(
                 &client,

@@ -2,9 +2,11 @@
 
 use clap::{ArgGroup, Args};
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
+use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use serde_json::json;
 
 use super::resource::ConfigResourceArgs;
+use crate::commands::function::placement::require_java_placement;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -59,6 +61,12 @@ impl AlterConfigArgs {
         let changes = self.changes();
         let client = self.connect.client_without_settings().await?;
         let admin = client.admin();
+        if let ConfigResource::Topic(topic) = &resource
+            && (self.set.iter())
+                .any(|it| it.0 == EXPECTED_OFFSETS && !it.1.eq_ignore_ascii_case("false"))
+        {
+            require_java_placement(&client, topic).await?;
+        }
         let altered = admin.alter_configs(&resource, &changes, self.dry_run).await;
         if altered.is_err() && matches!(resource, ConfigResource::Topic(_)) {
             suggest_topic_configs(changes.iter().map(|it| &it.name));

@@ -7,7 +7,7 @@
 //! - `trial`: `ottla function test`, which gets its records from `samples`.
 
 mod modules;
-mod placement;
+pub(super) mod placement;
 mod program;
 mod run;
 pub(super) mod samples;

@@ -1,10 +1,12 @@
-//! Finds out how the keys of a new function's targets were placed, so that a function that replaces another moves none.
+//! Keeps each key of a topic in one partition, when a new function writes to the topic or when it gets expected offsets.
 
 use std::collections::BTreeMap;
 
 use ottla_client::{Client, ClientError, IsolationLevel};
+use ottla_function_worker::keeps_keys;
 use ottla_job_rules::placement::base_of_keys;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::partitioner::partition_for_key;
 
 use crate::countdown::Countdown;
 use crate::escape::escaped;
@@ -16,15 +18,18 @@ const OFFSETS_READ: i64 = 100;
 const PARTITIONS_READ: usize = 32;
 
 /// Returns the value of `ottla.job.placement`, or `None` if the default rule is good for all targets.
-pub(super) async fn kept_placement(
+///
+/// The keys that a target already has decide, so that a function that replaces another moves none. Otherwise, murmur2 places all
+/// keys of a program that may change some, because a changed key can equal an unchanged one. `jq` is `None` for a module.
+pub(in crate::commands) async fn new_placement(
     client: &Client,
-    source: &str,
+    (source, jq): (&str, Option<&str>),
     targets: &[String],
 ) -> Result<Option<String>, CommandError> {
     let Some(source_count) = partition_count(client, source).await? else {
         return Ok(None);
     };
-    let mut items = Vec::new();
+    let (keeps_keys, mut items) = (jq.is_some_and(keeps_keys), Vec::new());
     for target in targets {
         let Some(count @ 2..) = partition_count(client, target).await? else {
             continue;
@@ -40,11 +45,34 @@ pub(super) async fn kept_placement(
                 escaped(target)
             ))
         })?;
-        let base = base_of_keys(&keys, source_count, count);
+        let base = base_of_keys(&keys, source_count, count).or((!keeps_keys).then_some(0));
         let base = base.filter(|it| *it > 0 || count == source_count);
         items.extend(base.map(|it| format!("{target}:{it}")));
     }
     Ok((!items.is_empty()).then(|| items.join(",")))
+}
+
+/// Fails if a recent key of the topic is not in the partition in which expected offsets would look for it.
+pub(in crate::commands) async fn require_java_placement(
+    client: &Client,
+    topic: &str,
+) -> Result<(), CommandError> {
+    let Some(count @ 2..) = partition_count(client, topic).await? else {
+        return Ok(());
+    };
+    let keys = newest_keys(client, topic, count).await?;
+    match keys
+        .iter()
+        .find(|it| partition_for_key(&it.0, count) != it.1)
+    {
+        Some((_, partition)) => Err(CommandError::failed(format!(
+            "expected offsets would overlook the records of topic {}, because partition {partition} has keys that the Java \
+             client's partitioner puts elsewhere: copy the records to a new topic that has expected offsets, for example with \
+             `ottla function create --jq .`",
+            escaped(topic)
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Returns `None` if the topic does not exist for this user. The cluster then decides about the function.

@@ -9,7 +9,7 @@ use ottla_protocol::extensions::job_definition::{
 use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
-use super::placement::kept_placement;
+use super::placement::new_placement;
 use super::program::ProgramArgs;
 use super::trial::TestFunctionArgs;
 use crate::commands::job::JobArgs;
@@ -118,8 +118,10 @@ impl CreateFunctionArgs {
         ]);
         if self.partitioner.is_some() {
             configs.insert(FUNCTION_PARTITIONER, self.partitioner);
-        } else if let Some(kept) = kept_placement(&client, &self.job.topic, &self.to).await? {
-            configs.insert(PLACEMENT, Some(kept));
+        } else {
+            let jq = configs.get(FUNCTION_JQ).and_then(Option::as_deref);
+            let placement = new_placement(&client, (&self.job.topic, jq), &self.to).await?;
+            configs.insert(PLACEMENT, placement);
         }
         if let Some(code) = module {
             upload(&client, &code).await?;

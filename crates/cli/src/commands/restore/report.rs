@@ -34,7 +34,7 @@ pub(super) fn warnings(plan: &RestorePlan) {
             &manifest.secret_configs,
         ),
         (
-            "these jobs are restored paused, with your permissions; start each with `ottla job resume`",
+            "these jobs are restored paused; start each with `ottla job resume`",
             &paused_jobs(plan),
         ),
         (

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla_client::{Client, ConsumerConfig};
+use ottla_client::consumer::FetchPosition;
+use ottla_client::{Client, ConsumerConfig, TopicPartition};
 use ottla_protocol::NodeId;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, timeout};
@@ -31,6 +32,8 @@ pub(super) struct ConsumerFetches {
     /// A leader fills its answer from the first partition on, so each has its turn to be that.
     turns: BTreeMap<Option<NodeId>, usize>,
     used_at: Instant,
+    /// Where the last responses have ended. A seek makes an entry useless.
+    pub(super) reached: BTreeMap<TopicPartition, FetchPosition>,
 }
 
 impl ConsumerFetches {
@@ -42,6 +45,7 @@ impl ConsumerFetches {
             leaders: BTreeMap::new(),
             turns: BTreeMap::new(),
             used_at: Instant::now(),
+            reached: BTreeMap::new(),
         }
     }
 
@@ -66,12 +70,15 @@ impl ConsumerFetches {
     fn begin(&mut self, positions: OffsetsByPartition, config: &ConsumerConfig) {
         let view = self.client.view();
         let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        self.reached
+            .retain(|partition, it| positions.get(partition) == Some(&it.offset));
         for (partition, offset) in positions {
+            let last_epoch = self.reached.get(&partition).and_then(|it| it.last_epoch);
             let leader = view.leader(&partition.topic, partition.partition);
             by_leader
                 .entry(leader)
                 .or_default()
-                .push((partition, offset));
+                .push((partition, FetchPosition { offset, last_epoch }));
         }
         by_leader.retain(|leader, _| !self.leaders.contains_key(leader));
         for (leader, mut asked) in by_leader {
@@ -82,7 +89,10 @@ impl ConsumerFetches {
             let (client, buffer, config) =
                 (self.client.clone(), self.buffer.clone(), config.clone());
             let task = self.running.spawn(async move {
-                BufferedFetch::new(&buffer, client.fetch_once(leader, &config, asked).await)
+                BufferedFetch::new(
+                    &buffer,
+                    client.fetch_positions(leader, &config, asked).await,
+                )
             });
             self.leaders.insert(leader, task.id());
         }

@@ -1,10 +1,11 @@
 //! `GET /consumers/{group}/instances/{instance}/records`. It answers as soon as there are records.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Method;
-use ottla_client::consumer::{ConsumerError, FetchOutcome};
+use ottla_client::consumer::{ConsumerError, FetchOutcome, FetchPosition};
 use tokio::time::{Instant, sleep_until};
 
 use super::state::ConsumerState;
@@ -71,8 +72,18 @@ async fn next_page(
     let partitions = &mut fetch.partitions;
     partitions.retain(|it| positions.get(&it.partition) == Some(&it.from));
     let mut out_of_range = Vec::new();
+    let mut epochs = BTreeMap::new();
     for response in &fetch.partitions {
+        if let Some(end) = response.diverges_at {
+            state.fetches.reached.remove(&response.partition);
+            (state.positions).move_to(response.partition.clone(), end.min(response.from));
+        }
         match &response.outcome {
+            FetchOutcome::Records(records) => {
+                let headers = records.batches().iter().map(|it| &it.header);
+                let starts = headers.map(|it| (it.base_offset, it.partition_leader_epoch));
+                epochs.insert(response.partition.clone(), Vec::from_iter(starts));
+            }
             FetchOutcome::Failed(ConsumerError::OutOfRange { .. }) => {
                 out_of_range.push(response.partition.clone());
             }
@@ -83,12 +94,15 @@ async fn next_page(
                     return Err(error);
                 }
             }
-            FetchOutcome::Records(_) | FetchOutcome::Empty | FetchOutcome::Retry => {}
+            FetchOutcome::Empty | FetchOutcome::Retry => {}
         }
     }
     state.reset(out_of_range).await?;
     let mut page = RecordPage::new(call, request, fetch).await?;
     for (partition, offset) in std::mem::take(&mut page.positions) {
+        let mut batches = epochs.get(&partition).into_iter().flatten();
+        let last_epoch = batches.rfind(|it| it.0 < offset).map(|it| it.1);
+        (state.fetches.reached).insert(partition.clone(), FetchPosition { offset, last_epoch });
         state.positions.move_to(partition, offset);
     }
     Ok(Some(page))
