@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, TopicId};
 
-use crate::address::Address;
+use crate::Address;
 use crate::wire::StrBytes;
 use crate::wire::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use crate::wire::messages::{BrokerId, MetadataResponse};

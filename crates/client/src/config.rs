@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_security::secret::Secret;
 
-use crate::address::Address;
+use crate::Address;
 use crate::backoff::Backoff;
 use crate::security::SecuritySettings;
 

@@ -11,7 +11,7 @@ use ottla_protocol::{ErrorCode, NodeId};
 use ottla_security::sasl;
 use ottla_security::tls::TlsRejection;
 
-use crate::address::Address;
+use crate::Address;
 use crate::security::SecurityError;
 
 /// Why one connection, or one request on it, failed.

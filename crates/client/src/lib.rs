@@ -3,7 +3,7 @@
 //! The client works with Ottla and with Apache Kafka. It is not intended for applications: it joins groups only
 //! with the consumer and share protocols, and its transactions are only those that jobs need. The modules, in reading order:
 //!
-//! - [`address`], [`config`], [`error`] and [`limits`] define shared types, settings and limits.
+//! - [`config`], [`error`] and [`limits`] define shared types, settings and limits.
 //! - [`security`] sets up TLS and SASL.
 //! - [`backoff`] computes the delay between retries.
 //! - [`connection`] manages one connection to one broker.
@@ -45,7 +45,6 @@
 //! # }
 //! ```
 
-pub mod address;
 pub mod admin;
 pub mod backoff;
 pub mod client;
@@ -67,12 +66,12 @@ mod wire;
 #[cfg(test)]
 mod fake;
 
-pub use address::Address;
 pub use client::{Client, IfMissing};
 pub use config::ClientConfig;
 pub use connection::{BrokerConnection, ConnectionOptions};
 pub use consumer::{Consumer, ConsumerConfig, StartFrom};
 pub use error::{ClientError, ConnectionError};
+pub use ottla_protocol::address::Address;
 pub use partition::{IsolationLevel, OffsetSpec, TopicPartition};
 pub use producer::{Producer, ProducerConfig, ProducerRecord};
 pub use security::{ConnectionSecurity, HttpSecurity};

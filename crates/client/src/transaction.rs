@@ -14,7 +14,7 @@ use ottla_protocol::messages::{
 use ottla_protocol::records::{Batch, ProducerStamp};
 use ottla_protocol::{ErrorCode, Offset, ProducerEpoch};
 
-use crate::address::Address;
+use crate::Address;
 use crate::admin::{AppendFailure, CommittedOffset};
 use crate::client::Client;
 use crate::error::ClientError;

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use ottla_protocol::address::AddressError;
 use ottla_security::jaas::JaasError;
 use ottla_security::name_mapping::RulesError;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::tls::options::{CERTIFICATES, KEY, TlsOptionError};
 use ottla_security::tls::peer::PEER_SECRET_LENGTH_MIN;
 
-use super::address::AddressError;
 use super::key::SettingValueError;
 use super::peers::SHARED_SECRET_ADVICE;
 use super::properties::SyntaxError;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use ottla_protocol::address::Address;
 use ottla_security::oauth::open_id::OpenIdSettings;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::tls::TlsSettings;
 
-use super::address::HostPort;
 use super::error::InvalidValueReason;
 use super::listener_settings::ListenerSettings;
 use super::listeners::ListenerConfig;
@@ -68,7 +68,7 @@ pub enum HttpAccessSetting {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpAddress {
-    pub bind: HostPort,
+    pub bind: Address,
     pub encryption: HttpEncryption,
 }
 
@@ -128,7 +128,7 @@ fn addresses(
 ) -> Vec<HttpAddress> {
     let mut addresses = Vec::new();
     for (scheme, address) in address_items(settings) {
-        let bind = HostPort::parse(&address);
+        let bind = Address::parse(&address);
         let Ok(bind) = bind.map_err(|error| settings.reject(ADDRESS, error, report)) else {
             continue;
         };
@@ -155,7 +155,7 @@ fn addresses(
 }
 
 /// For an address without a scheme.
-fn encryption_at(bind: &HostPort, listeners: &[ListenerConfig]) -> HttpEncryption {
+fn encryption_at(bind: &Address, listeners: &[ListenerConfig]) -> HttpEncryption {
     let is_there = |it: &ListenerConfig| it.bind.is_wildcard() || it.bind.host == bind.host;
     if bind.is_loopback()
         || listeners

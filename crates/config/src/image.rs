@@ -12,7 +12,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use super::address::parse_named;
+use ottla_protocol::address::parse_named;
+
 use super::bitnami::SETTING_PREFIX;
 use super::error::ConfigProblem;
 use super::existing_directory::ExistingDirectory;

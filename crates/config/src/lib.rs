@@ -17,7 +17,6 @@
 //! - `build` creates the typed configuration, `dynamic` and `dynamic_key_stores` apply changes at run time, and
 //!   `print` displays it.
 
-mod address;
 mod authorizer;
 mod balance;
 mod bitnami;
@@ -75,7 +74,6 @@ mod unsupported;
 #[cfg(test)]
 mod tests;
 
-pub use address::{AddressError, HostPort};
 pub use authorizer::AuthorizerSettings;
 pub use balance::BalanceSettings;
 pub use build::BuiltConfig;
@@ -99,6 +97,7 @@ pub use listeners::ListenerConfig;
 pub use log_dirs::CORDON_RULE;
 pub use memory::MemoryLimit;
 pub use observability::ObservabilitySettings;
+pub use ottla_protocol::address::Address;
 pub use peers::{
     PeerKeys, PeerSecuritySettings, PeerSettings, SHARED_SECRET_ADVICE, generate_peer_secret,
 };

@@ -10,11 +10,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use ottla_protocol::address::{Address, parse_name, parse_named};
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::sasl_settings::SaslSettings;
 use ottla_security::tls::{ClientAuth, TlsSettings};
 
-use super::address::{HostPort, parse_name, parse_named};
 use super::error::{InvalidValueReason, ListenerProblem};
 use super::listener_settings::ListenerSettings;
 use super::report::ConfigReport;
@@ -34,14 +34,14 @@ const PLAINTEXT: &str = "PLAINTEXT";
 pub struct ListenerConfig {
     /// In upper case, unique.
     pub name: String,
-    pub bind: HostPort,
+    pub bind: Address,
     pub protocol: SecurityProtocol,
     /// If the protocol uses TLS.
     pub tls: Option<TlsSettings>,
     /// If the protocol uses SASL.
     pub sasl: Option<SaslSettings>,
     /// The advertised address; port 0 stands for the bound port.
-    pub(super) advertised: HostPort,
+    pub(super) advertised: Address,
 }
 
 impl ListenerConfig {
@@ -55,10 +55,10 @@ impl ListenerConfig {
     }
 
     /// The advertised address, once the listener is bound to a port.
-    pub fn advertised(&self, bound_port: u16) -> HostPort {
-        let HostPort { host, port } = self.advertised.clone();
+    pub fn advertised(&self, bound_port: u16) -> Address {
+        let Address { host, port } = self.advertised.clone();
         let port = if port == 0 { bound_port } else { port };
-        HostPort { host, port }
+        Address { host, port }
     }
 }
 
@@ -72,7 +72,7 @@ impl fmt::Display for ListenerConfig {
 pub(super) struct ControllerListener {
     pub(super) protocol: SecurityProtocol,
     /// The bound and the advertised address; `None` if it is not in `listeners`.
-    pub(super) addresses: Option<(HostPort, HostPort)>,
+    pub(super) addresses: Option<(Address, Address)>,
 }
 
 impl ControllerListener {
@@ -187,9 +187,9 @@ pub(super) fn resolve_listeners(
 /// The listeners that are not in `controller.listener.names`; `None` if there are none.
 fn without_controllers(
     settings: &MergedSettings,
-    all: &[(String, HostPort)],
+    all: &[(String, Address)],
     report: &mut ConfigReport,
-) -> Option<Vec<(String, HostPort)>> {
+) -> Option<Vec<(String, Address)>> {
     let controllers = ListenerNames::of(settings).of_controllers;
     let served = all.iter().filter(|(name, _)| !controllers.contains(name));
     let served: Vec<_> = served.cloned().collect();
@@ -213,13 +213,13 @@ fn or_reject<T>(
 /// All entries of `listeners` with their names, including controller listeners.
 fn parse_listeners(
     settings: &MergedSettings,
-) -> Result<Vec<(String, HostPort)>, InvalidValueReason> {
+) -> Result<Vec<(String, Address)>, InvalidValueReason> {
     let items = settings
         .items(LISTENERS)
         .iter()
         .map(|item| parse_named(item))
         .collect::<Result<Vec<_>, _>>()?;
-    let mut named: Vec<(String, HostPort)> = Vec::new();
+    let mut named: Vec<(String, Address)> = Vec::new();
     let mut unnamed = 0_usize;
     for (name, address) in items {
         let name = name.unwrap_or_else(|| {
@@ -282,10 +282,10 @@ fn protocol(
 /// is assigned to a client listener.
 fn advertised(
     settings: &MergedSettings,
-    all: &[(String, HostPort)],
-    served: &[(String, HostPort)],
+    all: &[(String, Address)],
+    served: &[(String, Address)],
     host_name: &str,
-) -> Result<BTreeMap<String, HostPort>, InvalidValueReason> {
+) -> Result<BTreeMap<String, Address>, InvalidValueReason> {
     let items = settings
         .items(ADVERTISED)
         .iter()
@@ -323,17 +323,17 @@ fn advertised(
 /// The advertised address of a listener for which none is configured.
 fn default_advertised(
     name: &str,
-    bind: &HostPort,
+    bind: &Address,
     host_name: &str,
     report: &mut ConfigReport,
-) -> Result<HostPort, InvalidValueReason> {
+) -> Result<Address, InvalidValueReason> {
     if !bind.is_wildcard() {
         return Ok(bind.clone());
     }
     if host_name.is_empty() {
         return Err(ListenerProblem::NoHostName(name.to_owned()).into());
     }
-    let advertised = HostPort {
+    let advertised = Address {
         host: host_name.to_owned(),
         port: bind.port,
     };
@@ -403,7 +403,7 @@ fn check_between_brokers(
     }
 }
 
-fn join(listeners: &[ListenerConfig], address: impl Fn(&ListenerConfig) -> &HostPort) -> String {
+fn join(listeners: &[ListenerConfig], address: impl Fn(&ListenerConfig) -> &Address) -> String {
     let texts: Vec<_> = listeners
         .iter()
         .map(|listener| format!("{}://{}", listener.name, address(listener)))

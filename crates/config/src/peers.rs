@@ -8,12 +8,12 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use ottla_platform::seed::secret_bytes;
+use ottla_protocol::address::Address;
 use ottla_replication::TimeoutBounds;
 use ottla_security::principal::Principal;
 use ottla_security::secret::Secret;
 use ottla_security::tls::peer::PEER_SECRET_LENGTH_MIN;
 
-use super::address::HostPort;
 use super::error::InvalidValueReason;
 use super::listeners::ListenerConfig;
 use super::report::ConfigReport;
@@ -34,13 +34,13 @@ pub const SHARED_SECRET_ADVICE: &str = "set ottla.peer.secret (OTTLA_PEER_SECRET
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerSettings {
     /// `ottla.peer.listener`.
-    pub listen: HostPort,
+    pub listen: Address,
     /// Whether the operator has chosen that address, so that a cluster may expect a broker there.
     pub is_listener_configured: bool,
     /// `ottla.peer.advertised`, by default derived from the listener's address; port 0 stands for the bound port.
-    pub advertised: HostPort,
+    pub advertised: Address,
     /// `ottla.peer.seeds`.
-    pub seeds: Vec<HostPort>,
+    pub seeds: Vec<Address>,
     pub security: PeerSecuritySettings,
     /// `broker.session.timeout.ms`.
     pub session_timeout: Duration,
@@ -119,7 +119,7 @@ pub(super) fn peers(
     let security = security(settings, keys, listeners, &listen, report);
     let advertised = match settings.text(ADVERTISED) {
         Some(text) => address(ADVERTISED, &text, settings, report)?,
-        None if listen.is_wildcard() => HostPort {
+        None if listen.is_wildcard() => Address {
             host: host_name.to_owned(),
             port: listen.port,
         },
@@ -148,7 +148,7 @@ pub(super) fn peers(
     })
 }
 
-fn overlaps(one: &HostPort, other: &HostPort) -> bool {
+fn overlaps(one: &Address, other: &Address) -> bool {
     let is_same_host = one.is_wildcard() || other.is_wildcard() || one.host == other.host;
     one.port != 0 && one.port == other.port && is_same_host
 }
@@ -158,8 +158,8 @@ fn address(
     text: &str,
     settings: &MergedSettings,
     report: &mut ConfigReport,
-) -> Option<HostPort> {
-    HostPort::parse(text)
+) -> Option<Address> {
+    Address::parse(text)
         .map_err(|error| settings.reject(key, error, report))
         .ok()
 }
@@ -183,7 +183,7 @@ fn security(
     settings: &MergedSettings,
     keys: Option<PeerKeys>,
     listeners: &[ListenerConfig],
-    listen: &HostPort,
+    listen: &Address,
     report: &mut ConfigReport,
 ) -> PeerSecuritySettings {
     let is_restricted = restricts_clients(settings, listeners);

@@ -9,9 +9,9 @@
 //!
 //! The inter-broker port carries what both of Kafka's listeners carry, so it is never less secure than either of them.
 
+use ottla_protocol::address::Address;
 use ottla_security::protocol::SecurityProtocol;
 
-use super::address::HostPort;
 use super::error::{ConfigProblem, InvalidValueReason};
 use super::existing_directory::ExistingDirectory;
 use super::listeners::{ControllerListener, ListenerConfig};
@@ -28,7 +28,7 @@ const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 pub(super) struct KafkaQuorum {
     setting: RawSetting,
     /// Never empty. Bootstrap servers have no ids.
-    controllers: Vec<(Option<i64>, HostPort)>,
+    controllers: Vec<(Option<i64>, Address)>,
 }
 
 /// The node for which a quorum is translated.
@@ -134,17 +134,18 @@ impl KafkaQuorum {
     }
 
     /// This node's entry among the controllers, if it can be recognized.
-    fn own_address(&self, settings: &MergedSettings, node: &QuorumNode<'_>) -> Option<HostPort> {
+    fn own_address(&self, settings: &MergedSettings, node: &QuorumNode<'_>) -> Option<Address> {
         let id = settings.number(settings.effective_name("node.id"));
-        let is_own =
-            |(voter, address): &&(Option<i64>, HostPort)| match (voter, &node.controller.addresses)
-            {
-                (Some(voter), _) => *voter == id,
-                (None, Some((bind, advertised))) => {
-                    address == advertised || address.is_loopback() && address.port == bind.port
-                }
-                (None, None) => false,
-            };
+        let is_own = |(voter, address): &&(Option<i64>, Address)| match (
+            voter,
+            &node.controller.addresses,
+        ) {
+            (Some(voter), _) => *voter == id,
+            (None, Some((bind, advertised))) => {
+                address == advertised || address.is_loopback() && address.port == bind.port
+            }
+            (None, None) => false,
+        };
         self.controllers.iter().find(is_own).map(|it| it.1.clone())
     }
 
@@ -170,7 +171,7 @@ impl KafkaQuorum {
     }
 
     /// The address to listen on, and the one to advertise.
-    fn peer_addresses(&self, node: &QuorumNode<'_>, own: Option<HostPort>) -> (HostPort, HostPort) {
+    fn peer_addresses(&self, node: &QuorumNode<'_>, own: Option<Address>) -> (Address, Address) {
         if let Some((bind, advertised)) = node.controller.addresses.clone() {
             return (bind, own.unwrap_or(advertised));
         }
@@ -182,8 +183,8 @@ impl KafkaQuorum {
             None => (String::new(), node.host_name.to_owned()),
         };
         (
-            HostPort { host: listen, port },
-            HostPort {
+            Address { host: listen, port },
+            Address {
                 host: advertised,
                 port,
             },
@@ -194,15 +195,15 @@ impl KafkaQuorum {
 fn parse_controller(
     entry: &str,
     has_id: bool,
-) -> Result<(Option<i64>, HostPort), InvalidValueReason> {
+) -> Result<(Option<i64>, Address), InvalidValueReason> {
     if !has_id {
-        return Ok((None, HostPort::parse(entry)?));
+        return Ok((None, Address::parse(entry)?));
     }
     let bad = || InvalidValueReason::BadVoter(entry.to_owned());
     let (id, address) = entry.split_once('@').ok_or_else(bad)?;
     Ok((
         Some(id.trim().parse().map_err(|_| bad())?),
-        HostPort::parse(address.trim())?,
+        Address::parse(address.trim())?,
     ))
 }
 

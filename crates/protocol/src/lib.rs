@@ -3,6 +3,7 @@
 //! This crate uses no sockets, clock or files. The modules, in reading order:
 //!
 //! - [`types`] defines the identifiers that are used on the wire and throughout the code.
+//! - [`address`] parses `host:port`, for listeners and for clients.
 //! - [`error`] defines Kafka's error codes.
 //! - [`limits`] defines all limits on the work that a peer can cause in this crate.
 //! - [`frame`] splits a byte stream into frames.
@@ -22,6 +23,7 @@
 //! - [`extensions`] defines Ottla's own administration protocol, which travels inside Kafka's.
 //! - [`compatibility`] renders the list of supported APIs for the manual.
 
+pub mod address;
 pub mod api;
 pub mod client_codec;
 pub mod compatibility;

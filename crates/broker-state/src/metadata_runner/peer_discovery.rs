@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use ottla_config::HostPort;
+use ottla_config::Address;
 use ottla_metadata::image::{BrokerRegistration, MetadataImage};
 use ottla_protocol::NodeId;
 use ottla_replication::cluster::Cluster;
@@ -39,7 +39,7 @@ pub struct DiscoveryOptions {
     pub peers: Arc<Cluster>,
     pub security: Arc<PeerSecurity>,
     pub me: BrokerAddress,
-    pub seeds: Vec<HostPort>,
+    pub seeds: Vec<Address>,
 }
 
 /// See the module documentation.
@@ -119,7 +119,7 @@ impl PeerDiscovery {
         let is_original = is_other_cluster(image, self.options.peers.identity())
             || image.is_from_original(broker);
         let registered = address(broker).filter(|_| !is_original);
-        let registered = registered.map(|(host, port)| HostPort { host, port });
+        let registered = registered.map(|(host, port)| Address { host, port });
         let addresses = self
             .options
             .seeds
@@ -148,7 +148,7 @@ impl PeerDiscovery {
                 .partition(|it| it.node == me.node || peers.is_alive(it.node_id()));
             // A seed that is reached knows the other addresses, which only a searching broker takes from it.
             let is_useful =
-                |seed: &&HostPort| is_searching || !reached.iter().any(|it| is_at(it, seed));
+                |seed: &&Address| is_searching || !reached.iter().any(|it| is_at(it, seed));
             let useful = seeds
                 .iter()
                 .filter(|_| !missing.is_empty())
@@ -173,7 +173,7 @@ impl PeerDiscovery {
     }
 
     /// The brokers of this cluster that respond at these addresses, each with the brokers whose addresses it knows.
-    async fn ask(&self, addresses: Vec<HostPort>) -> Vec<(BrokerAddress, Vec<BrokerAddress>)> {
+    async fn ask(&self, addresses: Vec<Address>) -> Vec<(BrokerAddress, Vec<BrokerAddress>)> {
         let security = &self.options.security;
         let requests: Vec<_> = addresses
             .iter()
@@ -219,7 +219,7 @@ impl PeerDiscovery {
         });
         peers.set_discovery_response(DiscoveryResponse {
             me: me.clone(),
-            seeds: seeds.iter().map(HostPort::to_string).collect(),
+            seeds: seeds.iter().map(Address::to_string).collect(),
             cluster: Some(ClusterInfo {
                 cluster_id: peers.identity().cluster_id.to_string(),
                 brokers: view
@@ -242,6 +242,6 @@ impl PeerDiscovery {
     }
 }
 
-fn is_at(broker: &BrokerAddress, address: &HostPort) -> bool {
+fn is_at(broker: &BrokerAddress, address: &Address) -> bool {
     broker.host == address.host && broker.port == address.port
 }

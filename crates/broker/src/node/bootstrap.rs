@@ -15,7 +15,7 @@ use ottla_broker_state::metadata_runner::{
 };
 use ottla_broker_state::partitions::replica_keys;
 use ottla_broker_state::recovery::DirectoryState;
-use ottla_config::{Config, HostPort};
+use ottla_config::{Address, Config};
 use ottla_metadata::operations::{BootstrapCluster, FoundingUser, MetadataError, RegisterBroker};
 use ottla_metadata::record::{BrokerEndpoint, FeatureRange, RECORD_LEVEL};
 use ottla_platform::disk::Disk;
@@ -72,7 +72,7 @@ pub(super) fn read_identity(
 pub(super) async fn create_identity(
     context: &StartupContext,
     random: &mut Random,
-    peer_listener: (&Listener, &HostPort),
+    peer_listener: (&Listener, &Address),
 ) -> DirectoryMeta {
     let (config, security) = (&context.config, &context.peer_security);
     let (listener, advertised) = peer_listener;
@@ -86,7 +86,7 @@ pub(super) async fn create_identity(
     let seeds = &config.peers.seeds;
     let presence = DiscoveryResponse {
         me,
-        seeds: seeds.iter().map(HostPort::to_string).collect(),
+        seeds: seeds.iter().map(Address::to_string).collect(),
         cluster: None,
     };
     let (calls, called) = watch::channel(None);
@@ -122,7 +122,7 @@ pub(super) async fn create_identity(
 /// Checks that the seeds belong to the same cluster as the log directory.
 pub(super) async fn check_seeds(
     security: &PeerSecurity,
-    seeds: &[HostPort],
+    seeds: &[Address],
     directory: &Path,
     cluster_id: &str,
 ) -> Result<(), String> {
@@ -215,7 +215,7 @@ pub(super) async fn register_broker(
     metadata: &MetadataHandle,
     config: &Config,
     (meta, state): (&DirectoryMeta, DirectoryState),
-    (advertised, peers_advertised): (&[(String, HostPort)], &HostPort),
+    (advertised, peers_advertised): (&[(String, Address)], &Address),
     incarnation_id: Uuid,
     user: Option<FoundingUser>,
 ) -> Result<RegisterBroker, StartError> {
@@ -229,7 +229,7 @@ pub(super) async fn register_broker(
         user,
         copied_from: state.copied_from,
     };
-    let endpoint = |name: &str, address: &HostPort| {
+    let endpoint = |name: &str, address: &Address| {
         let listener = config.listeners.iter().find(|it| it.name == name);
         let protocol = listener.map(|it| it.protocol).unwrap_or_default();
         BrokerEndpoint {

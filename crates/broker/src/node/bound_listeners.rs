@@ -4,7 +4,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use ottla_config::{Config, HostPort};
+use ottla_config::{Address, Config};
 use ottla_platform::net::{BoundAddress, ListenOptions, Listener};
 
 use super::startup_context::StartError;
@@ -14,10 +14,10 @@ pub(super) struct BoundListeners {
     /// The client listeners: name, socket and bound address.
     pub(super) client_listeners: Vec<(String, BoundAddress, SocketAddr)>,
     /// The advertised address of each client listener.
-    pub(super) advertised: Vec<(String, HostPort)>,
+    pub(super) advertised: Vec<(String, Address)>,
     pub(super) peer_listener: Listener,
     /// The address advertised to other brokers.
-    pub(super) peer_advertised: HostPort,
+    pub(super) peer_advertised: Address,
     /// In the order of `ottla.http.address`.
     pub(super) http: Vec<(Listener, SocketAddr)>,
 }
@@ -62,7 +62,7 @@ impl BoundListeners {
 
 async fn bind(
     key: &'static str,
-    address: &HostPort,
+    address: &Address,
     options: ListenOptions,
 ) -> Result<(Listener, SocketAddr), StartError> {
     let (reserved, bound) = reserve(key, address, options).await?;
@@ -76,7 +76,7 @@ async fn bind(
 
 async fn reserve(
     key: &'static str,
-    address: &HostPort,
+    address: &Address,
     options: ListenOptions,
 ) -> Result<(BoundAddress, SocketAddr), StartError> {
     let rejected = |source| StartError::Listen {

@@ -16,7 +16,7 @@ use ottla_broker_state::recovery::Recovery;
 use ottla_broker_state::shard::{Shard, ShardOptions};
 use ottla_broker_state::tiering::Foundations;
 use ottla_broker_state::topic_settings::TopicSettings;
-use ottla_config::{Config, HostPort};
+use ottla_config::{Address, Config};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::operations::AUTO_REPLICATION_FACTOR_MAX;
@@ -75,7 +75,7 @@ impl ClusterComponents {
     pub(super) async fn join(
         context: &mut StartupContext,
         storage: &NodeStorage,
-        advertised: (&[(String, HostPort)], &HostPort),
+        advertised: (&[(String, Address)], &Address),
     ) -> Result<(ClusterComponents, MetadataTasks), StartError> {
         let node_id = context.config.node_id;
         let partitions = replica_manager(context, storage);
@@ -254,7 +254,7 @@ async fn register(
     context: &StartupContext,
     storage: &NodeStorage,
     (metadata, recovery): (&MetadataHandle, &Arc<Recovery>),
-    advertised: (&[(String, HostPort)], &HostPort),
+    advertised: (&[(String, Address)], &Address),
     tasks: &mut JoinSet<()>,
 ) -> Result<(), StartError> {
     let state = storage.state.get();

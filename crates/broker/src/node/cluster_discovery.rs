@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_broker_state::metadata_runner::BootstrapState;
-use ottla_config::HostPort;
+use ottla_config::Address;
 use ottla_network::http_port::Health;
 use ottla_platform::planted::PlantedBug;
 use ottla_replication::transport::{ClusterCall, DiscoveryResponse, PeerSecurity, discover};
@@ -175,14 +175,14 @@ async fn wait_for_call(
     calls: &mut watch::Receiver<Option<ClusterCall>>,
     may_found: bool,
     health: &Health,
-) -> Option<HostPort> {
+) -> Option<Address> {
     let mut logged = String::new();
     loop {
         let reason = if let Ok(changed) = timeout(CALL_TIMEOUT, calls.changed()).await {
             changed.ok()?;
             let call = calls.borrow_and_update().clone()?;
             if let Some((host, port)) = call.address {
-                return Some(HostPort { host, port });
+                return Some(Address { host, port });
             }
             format!(
                 "cluster {} expects a broker with this node.id at this address: to join it, set \
@@ -207,7 +207,7 @@ async fn wait_for_call(
 /// Queries the seeds until the decision is made; returns the id of the cluster to join, if there is one.
 async fn discover_cluster(
     me: &DiscoveryResponse,
-    seeds: &[HostPort],
+    seeds: &[Address],
     security: &PeerSecurity,
     health: &Health,
 ) -> (Option<String>, BootstrapState) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use ottla_broker_state::context::BrokerContext;
-use ottla_config::HostPort;
+use ottla_config::Address;
 use ottla_network::server::{ListenerSasl, ListenerSecurity, SocketServer};
 use ottla_platform::net::BoundAddress;
 use ottla_replication::transport::PeerSecurity;
@@ -99,7 +99,7 @@ pub(super) fn open(
     for (name, reserved, address) in bound {
         let listener = reserved.listen().map_err(|source| StartError::Listen {
             key: "listeners",
-            address: HostPort {
+            address: Address {
                 host: address.ip().to_string(),
                 port: address.port(),
             },

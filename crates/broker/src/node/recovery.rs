@@ -9,7 +9,7 @@ use ottla_broker_state::metadata_runner::MetadataHandle;
 use ottla_broker_state::recovery::{
     MajorityPlan, MajorityRequest, MajorityResponse, Recovery, RecoveryParts,
 };
-use ottla_config::{Config, HostPort};
+use ottla_config::{Address, Config};
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
 use ottla_replication::transport::send_operator_request;
@@ -134,7 +134,7 @@ pub fn recover_majority(
                     host,
                     port,
                 } => {
-                    (request.survivor, address) = (survivor, HostPort { host, port });
+                    (request.survivor, address) = (survivor, Address { host, port });
                 }
             }
         }

@@ -14,7 +14,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::limits::STOP_MAX;
 use ottla_broker_state::loggers::Loggers;
 use ottla_broker_state::tiering::TieredStorage;
-use ottla_config::{Config, HostPort};
+use ottla_config::{Address, Config};
 use ottla_network::http_port::Health;
 use ottla_platform::allocator;
 use ottla_platform::clock::{self, Clock};
@@ -290,7 +290,7 @@ impl Node {
 async fn join_cluster(
     context: &mut StartupContext,
     storage: &NodeStorage,
-    advertised: (&[(String, HostPort)], &HostPort),
+    advertised: (&[(String, Address)], &Address),
     subsystems: &mut Subsystems,
 ) -> Result<ClusterComponents, StartError> {
     let (cluster, metadata_tasks) = ClusterComponents::join(context, storage, advertised).await?;

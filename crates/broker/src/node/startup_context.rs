@@ -15,7 +15,7 @@ use ottla_broker_state::shard::{ShardHandle, ShardLogError, ShardRequestQueue, r
 use ottla_broker_state::share::ShareService;
 use ottla_broker_state::tiering::TieredStorage;
 use ottla_broker_state::transactions::TransactionService;
-use ottla_config::{Config, HostPort, SHARED_SECRET_ADVICE};
+use ottla_config::{Address, Config, SHARED_SECRET_ADVICE};
 use ottla_http_client::HttpError;
 use ottla_metadata::config::{GroupConfigDefaults, InvalidDefault, TopicConfigDefaults};
 use ottla_metadata::machine::MetadataStateMachine;
@@ -39,7 +39,7 @@ pub enum StartError {
     Listen {
         /// The setting with the address.
         key: &'static str,
-        address: HostPort,
+        address: Address,
         source: io::Error,
     },
     #[error(

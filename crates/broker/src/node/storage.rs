@@ -12,7 +12,7 @@ use ottla_broker_state::metadata_runner::{
 };
 use ottla_broker_state::recovery::{DirectoryState, SavedDirectoryState};
 use ottla_broker_state::shard::read_local_state;
-use ottla_config::{HostPort, KAFKA_QUORUM_FILE};
+use ottla_config::{Address, KAFKA_QUORUM_FILE};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_platform::disk::{Disk, OpenMode};
@@ -74,7 +74,7 @@ impl NodeStorage {
     pub(super) async fn open(
         context: &mut StartupContext,
         disk: Arc<dyn Disk>,
-        (listener, advertised): (Listener, &HostPort),
+        (listener, advertised): (Listener, &Address),
         subsystems: &mut Subsystems,
     ) -> Result<(NodeStorage, JoinSet<()>), StartError> {
         let (meta, is_new) =
@@ -312,7 +312,7 @@ async fn propose_generation(
 async fn read_or_create_identity(
     context: &mut StartupContext,
     disk: &Arc<dyn Disk>,
-    peer_listener: (&Listener, &HostPort),
+    peer_listener: (&Listener, &Address),
 ) -> Result<(DirectoryMeta, bool), StartError> {
     let (config, reading) = (Arc::clone(&context.config), Arc::clone(disk));
     let known =

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::metadata::{IfMissing, ViewCache};
 use super::pool::Pool;
-use crate::address::Address;
+use crate::Address;
 use crate::cluster::ClusterView;
 use crate::config::ClientConfig;
 use crate::connection::{BrokerConnection, ConnectionOptions, Dialer};

@@ -6,7 +6,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 
-use crate::address::Address;
+use crate::Address;
 use crate::connection::{BrokerConnection, ConnectionOptions};
 use crate::error::ConnectionError;
 

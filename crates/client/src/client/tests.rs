@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::{Client, IfMissing};
-use crate::address::Address;
+use crate::Address;
 use crate::backoff::Backoff;
 use crate::config::ClientConfig;
 use crate::error::ClientError;

@@ -8,7 +8,7 @@ use ottla_platform::net::{self, Socket};
 use ottla_security::tls::{self, MaybeTlsStream, TlsConnectError};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::address::Address;
+use crate::Address;
 use crate::error::ConnectionError;
 use crate::security::ConnectionSecurity;
 

@@ -19,7 +19,7 @@ use super::dial::dial;
 use super::frame_channel::FrameChannel;
 use super::in_flight::ResponseOutcome;
 use super::versions::{self, Negotiated, NodeApiVersions};
-use crate::address::Address;
+use crate::Address;
 use crate::error::ConnectionError;
 use crate::security::{ConnectionSecurity, SaslLogin};
 use crate::wire::messages::ApiVersionsRequest;

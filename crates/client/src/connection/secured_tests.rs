@@ -10,7 +10,7 @@ use tokio::io::{duplex, split};
 use tokio::time::timeout;
 
 use super::{BrokerConnection, ConnectionOptions};
-use crate::address::Address;
+use crate::Address;
 use crate::error::ConnectionError;
 use crate::fake::broker::FakeBroker;
 use crate::fake::fake_response::FakeResponse;

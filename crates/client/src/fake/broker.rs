@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use super::fake_response::FakeResponse;
 use super::peer::{FakePeer, ReceivedRequest, versions_response};
 use super::security::{FakeSecurity, FakeSession};
-use crate::address::Address;
+use crate::Address;
 use crate::wire::messages::ApiVersionsRequest;
 
 /// How long an empty poll takes.

@@ -26,7 +26,7 @@ use super::broker::FakeBroker;
 use super::fake_response::FakeResponse;
 use super::peer::ReceivedRequest;
 use super::responses::{metadata, metadata_topic, topic_id};
-use crate::address::Address;
+use crate::Address;
 use crate::client::Client;
 use crate::config::ClientConfig;
 use crate::wire::str_bytes;

@@ -1,6 +1,6 @@
 //! Responses that several tests need.
 
-use crate::address::Address;
+use crate::Address;
 use crate::wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

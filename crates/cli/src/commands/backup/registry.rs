@@ -9,7 +9,6 @@ use std::net::UdpSocket;
 
 use futures::future::select_ok;
 use ottla_client::{Address, Client};
-use ottla_config::HostPort;
 use ottla_http_client::{HttpError, fetch, is_encrypted, parse_url};
 use serde_json::Value;
 
@@ -112,7 +111,7 @@ fn urls_of(setting: &str, advertised: &str, is_local: bool) -> Vec<String> {
     let mut urls = Vec::new();
     for item in setting.split(',').map(str::trim) {
         let (scheme, address) = item.split_once("://").unwrap_or(("http", item));
-        let Ok(bind) = HostPort::parse(address.trim_end_matches('/')) else {
+        let Ok(bind) = Address::parse(address.trim_end_matches('/')) else {
             continue;
         };
         if bind.port == 0 || (bind.is_loopback() && !is_local) {
@@ -148,7 +147,7 @@ pub(in crate::commands) async fn open_verified(
     let security = &registry.security;
     let address = id_url
         .authority()
-        .and_then(|it| HostPort::parse(it.as_str()).ok());
+        .and_then(|it| Address::parse(it.as_str()).ok());
     let is_private = is_encrypted(&id_url) || address.is_some_and(|it| it.is_loopback());
     if security.authorization.is_some() && !is_private && !is_named {
         let why = "credentials are not sent without TLS by default; to send them anyway, pass this URL with \

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::{ClientConfig, HttpSecurity};
+use ottla_client::{Address, ClientConfig, HttpSecurity};
 use ottla_http_client::{HeaderValue, parse_url, transfer};
 use ottla_platform::files::read_limited;
 use serde_json::Value;
@@ -58,12 +58,8 @@ impl KubernetesRackArgs {
     }
 
     async fn describe_node(&self) -> Result<Value, Box<dyn std::error::Error>> {
-        let host = match &self.api_host {
-            host if host.contains(':') => format!("[{host}]"),
-            host => host.clone(),
-        };
-        let (port, node) = (self.api_port, &self.node);
-        let url = parse_url(&format!("https://{host}:{port}/api/v1/nodes/{node}"))?;
+        let address = Address::new(&self.api_host, self.api_port);
+        let url = parse_url(&format!("https://{address}/api/v1/nodes/{}", self.node))?;
         let mut config = ClientConfig::new(Vec::new());
         let certificate = self.account.join("ca.crt");
         config.set("ssl.ca.location", &certificate.to_string_lossy())?;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use maud::{Markup, html};
+use ottla_client::Address;
 use tokio::time::timeout;
 
 use crate::console::error::{PageError, PageResult};
@@ -206,13 +207,7 @@ pub(in crate::console) fn at_this_broker(
     let endpoint = broker.and_then(|it| it.endpoints.first());
     command.options(
         "-b",
-        endpoint.map(|it| {
-            if it.host.contains(':') {
-                format!("[{}]:{}", it.host, it.port)
-            } else {
-                format!("{}:{}", it.host, it.port)
-            }
-        }),
+        endpoint.map(|it| Address::new(&it.host, it.port).to_string()),
     )
 }
 

@@ -5,9 +5,12 @@
 use std::fmt;
 use std::net::IpAddr;
 
+/// The port of a broker whose address, as a client gives it, has none.
+const DEFAULT_PORT: u16 = 9092;
+
 /// A host name or IP address, and a port.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct HostPort {
+pub struct Address {
     /// An IPv6 address has no brackets here; an empty host means all addresses of the machine.
     pub host: String,
     /// With 0 the system chooses a free port.
@@ -32,11 +35,41 @@ pub enum AddressError {
     /// The listener name is empty or contains an invalid character.
     #[error("`{0}` is not a valid listener name: use only letters, digits, `-`, `_` and `.`")]
     BadName(String),
+    /// A client was given no host, or the port 0.
+    #[error("`{0}` is not the address of a broker: it needs a host, and a port other than 0")]
+    NotConnectable(String),
 }
 
-impl HostPort {
+impl Address {
+    pub fn new(host: impl Into<String>, port: u16) -> Address {
+        let host = host.into();
+        Address { host, port }
+    }
+
+    /// Parses a client's comma-separated `bootstrap.servers`; never returns an empty list. As in Kafka's clients, the name
+    /// of a listener is ignored.
+    pub fn parse_list(text: &str) -> Result<Vec<Address>, AddressError> {
+        let mut addresses = Vec::new();
+        for item in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+            let (_, address) = match parse_named(item) {
+                Err(AddressError::NoPort(_)) if !item.ends_with(':') => {
+                    parse_named(&format!("{item}:{DEFAULT_PORT}"))?
+                }
+                parsed => parsed?,
+            };
+            if address.host.is_empty() || address.port == 0 {
+                return Err(AddressError::NotConnectable(item.to_owned()));
+            }
+            addresses.push(address);
+        }
+        if addresses.is_empty() {
+            return Err(AddressError::NotConnectable(text.to_owned()));
+        }
+        Ok(addresses)
+    }
+
     /// Parses `host:port`; the host may be empty, and an IPv6 address has to be in brackets.
-    pub fn parse(text: &str) -> Result<HostPort, AddressError> {
+    pub fn parse(text: &str) -> Result<Address, AddressError> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => ipv6(text, rest)?,
             None => name_or_ipv4(text)?,
@@ -47,10 +80,7 @@ impl HostPort {
             .then(|| port.parse().ok())
             .flatten()
             .ok_or_else(|| AddressError::BadPort(port.to_owned()))?;
-        Ok(HostPort {
-            host: host.to_owned(),
-            port,
-        })
+        Ok(Address::new(host, port))
     }
 
     /// Whether this means all addresses of the machine, so that clients cannot connect to it.
@@ -78,9 +108,9 @@ impl HostPort {
     }
 }
 
-impl fmt::Display for HostPort {
+impl fmt::Display for Address {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let HostPort { host, port } = self;
+        let Address { host, port } = self;
         if host.contains(':') {
             write!(formatter, "[{host}]:{port}")
         } else {
@@ -90,15 +120,15 @@ impl fmt::Display for HostPort {
 }
 
 /// Parses `[NAME://]host:port`; returns the name in upper case, since Kafka ignores its case.
-pub(super) fn parse_named(text: &str) -> Result<(Option<String>, HostPort), AddressError> {
+pub fn parse_named(text: &str) -> Result<(Option<String>, Address), AddressError> {
     let Some((name, address)) = text.split_once("://") else {
-        return Ok((None, HostPort::parse(text)?));
+        return Ok((None, Address::parse(text)?));
     };
-    Ok((Some(parse_name(name)?), HostPort::parse(address)?))
+    Ok((Some(parse_name(name)?), Address::parse(address)?))
 }
 
 /// Validates a listener name and converts it to upper case.
-pub(super) fn parse_name(name: &str) -> Result<String, AddressError> {
+pub fn parse_name(name: &str) -> Result<String, AddressError> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     if name.is_empty() || !name.bytes().all(allowed) {
         return Err(AddressError::BadName(name.to_owned()));
@@ -205,9 +235,36 @@ mod tests {
     }
 
     #[test]
+    fn a_client_may_omit_the_port_and_name_a_listener() {
+        let list = Address::parse_list("a:1, b,[::1],PLAINTEXT://c:2,SSL://d,").unwrap();
+        assert_eq!(
+            Vec::from_iter(list.iter().map(Address::to_string)),
+            ["a:1", "b:9092", "[::1]:9092", "c:2", "d:9092"]
+        );
+    }
+
+    #[test]
+    fn a_client_needs_addresses_that_it_can_connect_to() {
+        for text in [
+            " , ",
+            ":9092",
+            "a:",
+            "a:0",
+            "a:70000",
+            "::1",
+            "[::1",
+            "[::1]9092",
+            "a b",
+            "X://",
+        ] {
+            assert!(Address::parse_list(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
     fn an_address_is_formatted_as_it_was_parsed() {
         for text in ["localhost:9092", "[::1]:9092", "10.0.0.1:0", ":80"] {
-            let address = HostPort::parse(text).expect("it is an address");
+            let address = Address::parse(text).expect("it is an address");
             assert_eq!(address.to_string(), text);
         }
     }
@@ -224,7 +281,7 @@ mod tests {
             ("Localhost:1", false, true),
             ("broker:1", false, false),
         ] {
-            let address = HostPort::parse(text).expect("it is an address");
+            let address = Address::parse(text).expect("it is an address");
             assert_eq!(address.is_wildcard(), wildcard, "{text}");
             assert_eq!(address.is_loopback(), loopback, "{text}");
         }
@@ -232,9 +289,9 @@ mod tests {
 
     #[test]
     fn an_empty_host_binds_both_families_or_ipv4_alone() {
-        let every = HostPort::parse(":7").expect("it is an address");
+        let every = Address::parse(":7").expect("it is an address");
         assert_eq!(every.bind_candidates(), [("::", 7), ("0.0.0.0", 7)]);
-        let one = HostPort::parse("a:7").expect("it is an address");
+        let one = Address::parse("a:7").expect("it is an address");
         assert_eq!(one.bind_candidates(), [("a", 7)]);
     }
 }
