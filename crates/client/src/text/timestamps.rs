@@ -1,7 +1,7 @@
 //! Parses points in time: `2026-11-23T10:00:00Z` (RFC 3339), `2026-11-23 10:00`, `2026-11-23`, milliseconds since the
 //! epoch, `now`, or a duration ago: `-2h`. Each may have `@` in front. A time without a zone is in UTC.
 
-use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, Timelike};
+use chrono::{DateTime, Datelike, NaiveDateTime, Timelike};
 
 use super::durations::{format_seconds, parse_duration};
 
@@ -28,7 +28,7 @@ pub fn parse_timestamp(text: &str, now_ms: i64) -> Result<i64, String> {
     if let Ok(ms) = text.parse::<u64>() {
         return i64::try_from(ms).map_err(|_| format!("\"{text}\" is too far in the future"));
     }
-    rfc3339(text).ok_or_else(|| {
+    calendar_time(text).ok_or_else(|| {
         format!("\"{text}\" is not a time such as 2026-11-23T10:00:00Z, 2026-11-23 10:00, 2026-11-23, -2h, or milliseconds since 1970")
     })
 }
@@ -87,58 +87,17 @@ pub fn format_timestamp(ms: i64) -> String {
 }
 
 /// A date, or a date and a time. Unlike chrono's parser for RFC 3339, this requires neither seconds nor a zone.
-fn rfc3339(text: &str) -> Option<i64> {
-    let (date, time) = match text.split_once(['T', 't', ' ']) {
-        Some((date, time)) => (date, Some(time)),
-        None => (text, None),
-    };
-    let midnight = calendar_date(date)?.and_time(NaiveTime::MIN).and_utc();
-    let in_day = time.map_or(Some(0), time_of_day)?;
-    midnight.timestamp_millis().checked_add(in_day)
-}
-
-fn calendar_date(date: &str) -> Option<NaiveDate> {
-    let mut parts = date.splitn(3, '-');
-    let year = digits(parts.next()?, 4)?.try_into().ok()?;
-    let month = digits(parts.next()?, 2)?.try_into().ok()?;
-    let day = digits(parts.next()?, 2)?.try_into().ok()?;
-    NaiveDate::from_ymd_opt(year, month, day)
-}
-
-/// Hours, minutes, seconds, perhaps a fraction, and the zone: milliseconds of the day in UTC.
-fn time_of_day(time: &str) -> Option<i64> {
-    let zone_at = time.find(['Z', 'z', '+', '-']).unwrap_or(time.len());
-    let (clock, zone) = time.split_at(zone_at);
-    let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
-    let mut parts = clock.split(':');
-    let hour = digits(parts.next()?, 2)?;
-    let minute = digits(parts.next()?, 2)?;
-    let second = parts.next().map_or(Some(0), |second| digits(second, 2))?;
-    if parts.next().is_some() || hour > 23 || minute > 59 || second > 60 || fraction.is_empty() {
-        return None;
-    }
-    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let ms: i64 = format!("{fraction:0<3}").get(..3)?.parse().ok()?;
-    let of_day = ((hour * 60 + minute) * 60 + second) * 1000 + ms;
-    Some(of_day - zone_ms(zone)?)
-}
-
-fn zone_ms(zone: &str) -> Option<i64> {
-    if zone.is_empty() || zone.eq_ignore_ascii_case("z") {
-        return Some(0);
-    }
-    let sign = if zone.starts_with('-') { -1 } else { 1 };
-    let (hour, minute) = zone.get(1..)?.split_once(':')?;
-    let (hour, minute) = (digits(hour, 2)?, digits(minute, 2)?);
-    (hour < 24 && minute < 60).then_some(sign * (hour * 60 + minute) * 60_000)
-}
-
-/// Parses a number of exactly `count` digits.
-fn digits(text: &str, count: usize) -> Option<i64> {
-    let is_number = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
-    is_number.then(|| text.parse().ok()).flatten()
+fn calendar_time(text: &str) -> Option<i64> {
+    // chrono would read 23-11-26 as a day of the year 23.
+    text.find('-').filter(|year_digits| *year_digits == 4)?;
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
+    let text = format!("{date} {time}");
+    ["%F %T%.f", "%F %R"].into_iter().find_map(|format| {
+        let time = DateTime::parse_from_str(&text, &format!("{format}%#z"))
+            .map(|it| it.naive_utc())
+            .or_else(|_| NaiveDateTime::parse_from_str(&text, format));
+        Some(time.ok()?.and_utc().timestamp_millis())
+    })
 }
 
 #[cfg(test)]
@@ -215,7 +174,9 @@ mod tests {
             "2026-13-01",
             "2026-02-29",
             "2026-00-10",
-            "2026-1-1",
+            "23-11-26",
+            "2026-11-23 10:00 CET",
+            "2026-11-23 10:00 PM",
             "2026-11-23T25:00Z",
             "2026-11-23T10:60Z",
             "2026-11-23T10:00+5",

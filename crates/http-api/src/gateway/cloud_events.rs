@@ -16,6 +16,7 @@ use hyper::HeaderMap;
 use hyper::header::CONTENT_TYPE;
 use ottla_protocol::records::Record;
 use ottla_schema::compact_json;
+use percent_encoding::percent_decode;
 
 use super::append::NewRecord;
 use super::call::GatewayCall;
@@ -212,18 +213,7 @@ fn header_text(value: &[u8]) -> Option<String> {
         }
         rest = &unquoted;
     }
-    let mut decoded = Vec::new();
-    while let Some(&byte) = rest.split_off_first() {
-        let digit = |at: usize| char::from(*rest.get(at)?).to_digit(16);
-        match (byte, digit(0), digit(1)) {
-            (b'%', Some(high), Some(low)) => {
-                decoded.push((high * 16 + low) as u8);
-                rest = &rest[2..];
-            }
-            _ => decoded.push(byte),
-        }
-    }
-    String::from_utf8(decoded).ok()
+    String::from_utf8(percent_decode(rest).collect()).ok()
 }
 
 fn check(attributes: &EventAttributes) -> Result<(), GatewayError> {
