@@ -19,6 +19,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use ottla_config::text::decode;
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
 use crate::failure::CommandError;
@@ -103,11 +104,12 @@ impl Profiles {
 
     /// A file that does not exist has no profiles.
     fn read(path: &Path) -> Result<Self, CommandError> {
-        let text = match std::fs::read_to_string(path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        let bytes = match std::fs::read(path) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(file_error(path, &error)),
         };
+        let text = decode(&bytes).map_err(|error| file_error(path, &error))?;
         Ok(Profiles {
             document: text
                 .parse()

@@ -285,7 +285,7 @@ pub(super) fn read_named_file(
     let read = || {
         let bytes = (files.read)(path).map_err(|error| error.to_string())?;
         let decoded = decode(&bytes).map_err(|error| error.to_string())?;
-        Ok(decoded.text.trim_end_matches(['\r', '\n']).to_owned())
+        Ok(decoded.trim_end_matches(['\r', '\n']).to_owned())
     };
     let unreadable = |reason| {
         report.problem(ConfigProblem::UnreadableFile {

@@ -11,7 +11,7 @@ use super::error::SaslProblem;
 use super::providers::FileReader;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
-use super::text::decode;
+use super::text::{decode, decode_lossy};
 
 pub(super) const JAAS_FILE: &str = "ottla.sasl.jaas.file";
 const SERVER_SECTION: &str = "KafkaServer";
@@ -47,8 +47,13 @@ impl JaasFile {
         let origin = format!("the JAAS file {path} ({})", settings.source(JAAS_FILE));
         let parse = || {
             let bytes = (files.read)(Path::new(&path)).map_err(|error| error.to_string())?;
-            let decoded = decode(&bytes).map_err(|error| error.to_string())?;
-            jaas::parse_file(&decoded.text).map_err(|error| error.to_string())
+            let (text, _) = decode_lossy(&bytes).map_err(|error| error.to_string())?;
+            let sections = jaas::parse_file(&text);
+            // Invalid bytes make no difference in comments.
+            if sections != jaas::parse_file(&text.replace(char::REPLACEMENT_CHARACTER, "")) {
+                decode(&bytes).map_err(|error| error.to_string())?;
+            }
+            sections.map_err(|error| error.to_string())
         };
         match parse() {
             Ok(sections) => file.sections = sections,

@@ -11,14 +11,14 @@
 //! | value | the rest without leading white space; trailing white space is kept |
 //! | escape | `\t \n \r \f`, `\uXXXX` (one UTF-16 unit); any other backslash is dropped |
 //!
-//! There are three differences, where Java garbles its input: a file that is valid UTF-8, or UTF-16 with a byte order
-//! mark, is decoded as such (Java always uses Latin-1); a lone surrogate is an error (Java keeps it); and a last line
-//! that consists of a backslash is ignored (Java makes it an empty key).
+//! There are three differences, where Java garbles its input: a file is UTF-8, or UTF-16 with a byte order mark, and only
+//! its comments may have another encoding (Java always uses Latin-1); a lone surrogate is an error (Java keeps it); and a
+//! last line that consists of a backslash is ignored (Java makes it an empty key).
 //!
 //! Invariants: every entry has the number of the line on which its key starts; repeated keys are all returned, in the
 //! order of the file; no input causes a panic.
 
-use super::text::{DecodeTextError, decode};
+use super::text::{DecodeTextError, decode_lossy};
 
 /// One `key=value` of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +29,6 @@ pub struct PropertiesEntry {
     pub value: String,
     /// The line number, starting at 1.
     pub line: usize,
-    /// The entry has characters beyond ASCII, and the file's encoding was guessed.
-    pub is_guessed: bool,
 }
 
 /// Why a file is not a valid properties file.
@@ -51,26 +49,29 @@ impl SyntaxError {
     /// The line on which the invalid entry starts.
     pub fn line(&self) -> usize {
         match self {
-            SyntaxError::BadUnicodeEscape { line } | SyntaxError::LoneSurrogate { line, .. } => {
-                *line
-            }
-            SyntaxError::NotText(_) => 1,
+            SyntaxError::BadUnicodeEscape { line }
+            | SyntaxError::LoneSurrogate { line, .. }
+            | SyntaxError::NotText(
+                DecodeTextError::ZeroBytes { line } | DecodeTextError::Invalid { line },
+            ) => *line,
         }
     }
 }
 
 /// Parses a whole file.
 pub fn parse(bytes: &[u8]) -> Result<Vec<PropertiesEntry>, SyntaxError> {
-    let file = decode(bytes)?;
-    let mut lines = LogicalLines::new(&file.text);
+    let (file, has_replacements) = decode_lossy(bytes)?;
+    let mut lines = LogicalLines::new(&file);
     let mut entries = Vec::new();
     while let Some((line, text)) = lines.next_line() {
+        if has_replacements && text.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(DecodeTextError::Invalid { line }.into());
+        }
         let (key, value) = split(&text);
         entries.push(PropertiesEntry {
             key: unescape(key, line)?,
             value: unescape(value, line)?,
             line,
-            is_guessed: file.is_guessed && !text.is_ascii(),
         });
     }
     Ok(entries)

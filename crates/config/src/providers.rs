@@ -205,7 +205,7 @@ impl ConfigProviders {
                 let path = directory.join(key);
                 let bytes = self.read(&path)?;
                 let decoded = decode(&bytes).map_err(|error| unreadable(&path, &error))?;
-                Ok(decoded.text.into_owned())
+                Ok(decoded.into_owned())
             }
             Some("EnvVarConfigProvider") if path.is_empty() => self.variable(provider, key),
             Some("EnvVarConfigProvider") => Err(PlaceholderError::PathOfVariable {

@@ -126,12 +126,6 @@ impl PropertiesFile {
         }
         for entry in &entries {
             let (key, line) = (&entry.key, entry.line);
-            if entry.is_guessed {
-                report.warn(format!(
-                    "{name}:{line}: {key} is not UTF-8 and was read as Latin-1, as in Kafka: save the file \
-                     as UTF-8"
-                ));
-            }
             if is_quoted(&entry.value) {
                 report.warn(format!(
                     "{name}:{line}: the quotes are treated as part of the value of {key}, as in Kafka: \

@@ -1,77 +1,53 @@
-//! Decodes text files: the encoding is detected by the byte order mark or by the content.
-//!
-//! | the file starts with | encoding |
-//! |---|---|
-//! | EF BB BF | UTF-8 |
-//! | FF FE, FE FF | UTF-16, as Windows' PowerShell and editors write it |
-//! | anything else | UTF-8 where it is valid; otherwise Latin-1, as Java reads properties files |
+//! Decodes text files. A file is UTF-8, unless its byte order mark says that it is UTF-16. No encoding is guessed.
 
 use std::borrow::Cow;
 
-/// Why a file cannot be decoded.
+use encoding_rs::UTF_8;
+
+/// Why a file cannot be decoded. Lines are counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeTextError {
     /// UTF-16 without a byte order mark, or not a text file.
-    #[error("the file contains NUL bytes: save it as UTF-8")]
-    ZeroBytes,
-    /// An unpaired surrogate, or an odd number of bytes.
-    #[error("the file contains invalid UTF-16: save it as UTF-8")]
-    InvalidUtf16,
+    #[error("line {line} contains NUL bytes: save the file as UTF-8")]
+    ZeroBytes { line: usize },
+    /// Another encoding, such as Latin-1, or damaged text.
+    #[error("line {line} is not valid UTF-8 or UTF-16: save the file as UTF-8")]
+    Invalid { line: usize },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DecodedText<'a> {
-    /// The text without the byte order mark.
-    pub text: Cow<'a, str>,
-    /// The file is not UTF-8 and was decoded as Latin-1, so characters beyond ASCII may be wrong.
-    pub is_guessed: bool,
+/// Decodes a whole file, without its byte order mark.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeTextError> {
+    let (text, has_replacements) = decode_lossy(bytes)?;
+    match line_of(char::REPLACEMENT_CHARACTER, &text) {
+        Some(line) if has_replacements => Err(DecodeTextError::Invalid { line }),
+        _ => Ok(text),
+    }
 }
 
-/// Decodes a whole file.
-///
-/// # Errors
-/// The file is not text.
-pub fn decode(bytes: &[u8]) -> Result<DecodedText<'_>, DecodeTextError> {
-    let known = |text| DecodedText {
-        text,
-        is_guessed: false,
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => known(utf16(rest, u16::from_le_bytes)?.into()),
-        [0xfe, 0xff, rest @ ..] => known(utf16(rest, u16::from_be_bytes)?.into()),
-        _ if bytes.contains(&0) => return Err(DecodeTextError::ZeroBytes),
-        _ => match std::str::from_utf8(bytes) {
-            Ok(text) => known(text.strip_prefix('\u{feff}').unwrap_or(text).into()),
-            Err(_) => DecodedText {
-                text: bytes.iter().copied().map(char::from).collect(),
-                is_guessed: true,
-            },
-        },
-    };
-    Ok(text)
+/// For files whose comments may be in any encoding. Invalid bytes become U+FFFD, and the flag says whether there were any.
+pub(crate) fn decode_lossy(bytes: &[u8]) -> Result<(Cow<'_, str>, bool), DecodeTextError> {
+    let (text, _, has_replacements) = UTF_8.decode(bytes);
+    match line_of('\0', &text) {
+        Some(line) => Err(DecodeTextError::ZeroBytes { line }),
+        None => Ok((text, has_replacements)),
+    }
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeTextError> {
-    let (pairs, odd) = bytes.as_chunks();
-    let units = pairs.iter().map(|pair| unit(*pair));
-    let text: Result<String, _> = char::decode_utf16(units).collect();
-    text.ok()
-        .filter(|_| odd.is_empty())
-        .ok_or(DecodeTextError::InvalidUtf16)
+/// The first line that contains the character. A line ends with LF, CR or both.
+fn line_of(character: char, text: &str) -> Option<usize> {
+    let before = text.split_once(character)?.0.replace("\r\n", "\n");
+    Some(before.split(['\r', '\n']).count())
 }
 
 #[cfg(test)]
 mod tests {
+    use super::DecodeTextError::{Invalid, ZeroBytes};
     use super::*;
 
-    const TEXT: &str = "a=\u{e9}\u{1f600}\r\n";
+    const TEXT: &str = "a=\u{e9}\u{1f600}\u{fffd}\r\n";
 
     fn check(bytes: &[u8], expected: Result<&str, DecodeTextError>) {
-        let read = decode(bytes);
-        assert_eq!(
-            read.as_ref().map(|it| &*it.text).map_err(|it| *it),
-            expected
-        );
+        assert_eq!(decode(bytes), expected.map(Cow::from));
     }
 
     #[test]
@@ -83,19 +59,15 @@ mod tests {
         check(&[&[0xef, 0xbb, 0xbf], TEXT.as_bytes()].concat(), Ok(TEXT));
         check(&[&[0xff, 0xfe], &little[..]].concat(), Ok(TEXT));
         check(&[&[0xfe, 0xff], &big[..]].concat(), Ok(TEXT));
-        check(&little, Err(DecodeTextError::ZeroBytes));
-        check(
-            &[0xff, 0xfe, 0x3d, 0xd8],
-            Err(DecodeTextError::InvalidUtf16),
-        );
-        check(&[0xff, 0xfe, 0x3d], Err(DecodeTextError::InvalidUtf16));
         check(b"", Ok(""));
     }
 
     #[test]
-    fn a_file_that_is_not_utf_8_is_decoded_as_latin_1() {
-        let read = decode(b"caf\xe9").unwrap();
-        assert_eq!((&*read.text, read.is_guessed), ("caf\u{e9}", true));
-        assert!(!decode("caf\u{e9}".as_bytes()).unwrap().is_guessed);
+    fn any_other_encoding_is_an_error_that_names_the_line() {
+        check(b"a\r\nb\rc\ncaf\xe9", Err(Invalid { line: 4 }));
+        check(b"\xff\xfe\n\0\x3d\xd8", Err(Invalid { line: 2 }));
+        check(b"\xff\xfe\x3d", Err(Invalid { line: 1 }));
+        check(b"a\0=\0", Err(ZeroBytes { line: 1 }));
+        check(b"\xff\xfe\0\0a\0\0\0", Err(ZeroBytes { line: 1 }));
     }
 }

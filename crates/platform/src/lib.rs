@@ -23,5 +23,4 @@ pub mod planted;
 pub mod process;
 pub mod seed;
 pub mod sim;
-pub mod terminal;
 pub mod work;

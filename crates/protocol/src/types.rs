@@ -5,6 +5,8 @@
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -214,7 +216,7 @@ impl From<Uuid> for TopicId {
 /// A new id for a cluster, log directory, topic or token. As in Kafka, its base64 form never starts with a dash, which
 /// Kafka's tools would take for an option.
 pub fn uuid_from_random_bytes(mut bytes: [u8; 16]) -> Uuid {
-    if BASE64_ALPHABET[usize::from(bytes[0] >> 2)] == b'-' {
+    if BASE64_URL_SAFE_NO_PAD.encode(bytes).starts_with('-') {
         bytes[0] += 1 << 2;
     }
     uuid::Builder::from_random_bytes(bytes).into_uuid()
@@ -222,19 +224,7 @@ pub fn uuid_from_random_bytes(mut bytes: [u8; 16]) -> Uuid {
 
 impl fmt::Display for TopicId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bits = self.0.as_u128();
-        // 22 digits of six bits have 132 bits: the value is left-aligned, followed by four zero bits.
-        for digit in 0..BASE64_DIGITS {
-            let shift = 128 - 6 * (digit as i32 + 1);
-            let value = if shift >= 0 {
-                bits >> shift
-            } else {
-                bits << -shift
-            };
-            let symbol = BASE64_ALPHABET[(value & 0x3f) as usize];
-            fmt::Write::write_char(formatter, symbol as char)?;
-        }
-        Ok(())
+        formatter.write_str(&BASE64_URL_SAFE_NO_PAD.encode(self.0))
     }
 }
 
@@ -242,24 +232,9 @@ impl std::str::FromStr for TopicId {
     type Err = InvalidTopicId;
 
     fn from_str(text: &str) -> Result<Self, InvalidTopicId> {
-        if text.len() != BASE64_DIGITS {
-            return Err(InvalidTopicId);
-        }
-        let mut bits: u128 = 0;
-        for (position, symbol) in text.bytes().enumerate() {
-            let value = BASE64_ALPHABET
-                .iter()
-                .position(|&known| known == symbol)
-                .ok_or(InvalidTopicId)? as u128;
-            if position + 1 < BASE64_DIGITS {
-                bits = (bits << 6) | value;
-            } else if value & 0x0f == 0 {
-                bits = (bits << 2) | (value >> 4);
-            } else {
-                return Err(InvalidTopicId);
-            }
-        }
-        Ok(TopicId(Uuid::from_u128(bits)))
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok();
+        let id = bytes.and_then(|it| Uuid::from_slice(&it).ok());
+        id.map(TopicId).ok_or(InvalidTopicId)
     }
 }
 
@@ -267,10 +242,6 @@ impl std::str::FromStr for TopicId {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("a topic ID must be 22 characters of URL-safe base64")]
 pub struct InvalidTopicId;
-
-const BASE64_DIGITS: usize = 22;
-const BASE64_ALPHABET: &[u8; 64] =
-    b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 #[cfg(test)]
 mod tests {

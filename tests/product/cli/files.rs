@@ -53,11 +53,7 @@ fn settings(_: &BrokerProcess) {
     }
     for (bytes, cause) in [
         (
-            &b"broker.rack=Z\xfcrich\n"[..],
-            ":1: broker.rack is not UTF-8 and was read as Latin-1",
-        ),
-        (
-            b"node.id=1\nbroker.rack='r'\n",
+            &b"node.id=1\nbroker.rack='r'\n"[..],
             ":2: the quotes are treated as part of the value of broker.rack",
         ),
         (
@@ -74,7 +70,11 @@ fn settings(_: &BrokerProcess) {
     for (bytes, cause) in [
         (
             &b"n\0o\0d\0e\0"[..],
-            "the file contains NUL bytes: save it as UTF-8",
+            "line 1 contains NUL bytes: save the file as UTF-8",
+        ),
+        (
+            b"# Z\xfcrich\nbroker.rack=Z\xfcrich\n",
+            "line 2 is not valid UTF-8 or UTF-16: save the file as UTF-8",
         ),
         (
             b"log.retention.ms=\"5\"",

@@ -231,7 +231,7 @@ impl KeySource {
 async fn bearer(file: &Path) -> io::Result<HeaderValue> {
     let bytes = read_file(file).await?;
     let token = ottla_config::text::decode(&bytes).map_err(io::Error::other)?;
-    let header = HeaderValue::try_from(format!("Bearer {}", token.text.trim()));
+    let header = HeaderValue::try_from(format!("Bearer {}", token.trim()));
     let mut header =
         header.map_err(|_| io::Error::other("it must be one line of ASCII characters"))?;
     header.set_sensitive(true);

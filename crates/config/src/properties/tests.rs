@@ -86,11 +86,17 @@ fn an_invalid_escape_is_an_error_with_its_line() {
 }
 
 #[test]
-fn bytes_that_are_not_utf8_are_latin1() {
+fn only_comments_may_have_bytes_that_are_not_utf8() {
     check("a=é", &[(1, "a", "é")]);
     check("\u{feff}a=b", &[(1, "a", "b")]);
-    let entries = parse(b"# \xe9\na=\xe9").expect("Latin-1 is well formed");
-    assert_eq!(entries[0].value, "é");
+    check("a=\u{fffd}", &[(1, "a", "\u{fffd}")]);
+    assert_eq!(parse(b"# \xe9\na=b"), parse(b"#\na=b"));
+    for bytes in [&b"# \xe9\na=\xe9"[..], b"\na=\\\n# \xe9"] {
+        assert_eq!(
+            parse(bytes),
+            Err(DecodeTextError::Invalid { line: 2 }.into())
+        );
+    }
 }
 
 #[test]

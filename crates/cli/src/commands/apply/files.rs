@@ -139,14 +139,15 @@ fn add_file(
     directory: &Path,
 ) -> Result<usize, String> {
     let decoded = decode(bytes).map_err(|error| error.to_string())?;
-    let file: DefinitionsFile =
-        toml_edit::de::from_str(&decoded.text).map_err(|error| error.to_string())?;
-    let with_free_names = file.tenant.len()
+    // The parser would keep Windows' line ends in strings of several lines.
+    let file: DefinitionsFile = toml_edit::de::from_str(&decoded.replace("\r\n", "\n"))
+        .map_err(|error| error.to_string())?;
+    let count = file.tenant.len()
         + file.acl.len()
         + file.quota.len()
         + file.group.len()
-        + file.schema.len();
-    let count = with_free_names + file.topic.len();
+        + file.schema.len()
+        + file.topic.len();
     for GroupSection { name, config } in file.group {
         let configs = flattened(config).map_err(|error| format!("group {name:?}: {error}"))?;
         if let Some(secret) = configs.keys().find(|it| is_job_secret(it)) {
@@ -184,22 +185,7 @@ fn add_file(
             return Err(format!("the quotas of {entity} are defined twice"));
         }
     }
-    // A wrong guess would give rights to another name.
-    let is_comment = |line: &str| line.trim_start().starts_with('#');
-    if decoded.is_guessed
-        && with_free_names > 0
-        && decoded
-            .text
-            .lines()
-            .any(|it| !it.is_ascii() && !is_comment(it))
-    {
-        Err(
-            "the file is not valid UTF-8, so non-ASCII names are ambiguous: save it as UTF-8"
-                .to_owned(),
-        )
-    } else {
-        Ok(count)
-    }
+    Ok(count)
 }
 
 fn topic(section: TopicSection) -> Result<TopicDefinition, String> {
@@ -417,13 +403,13 @@ request_percentage = 50.5
             (parsed(windows), parsed(utf16)),
             (parsed(ALL_KINDS), parsed(ALL_KINDS))
         );
-        let latin = |text: &str| text.chars().map(|it| it as u8).collect::<Vec<u8>>();
-        assert!(
-            parsed(latin(ALL_KINDS))
-                .unwrap_err()
-                .contains("save it as UTF-8")
+        let lines = "[[group]]\nname = 'g'\nconfig.a = '''\nx\ny'''";
+        assert_eq!(
+            parsed(lines.replace('\n', "\r\n")),
+            Ok(parsed(lines).unwrap())
         );
-        assert!(parsed(latin(&format!("# Zoë's\n{}", ALL_KINDS.replace('ë', "e")))).is_ok());
+        let error = parsed(b"[[quota]]\nuser = 'Zo\xeb'").unwrap_err();
+        assert!(error.contains("line 2 is not valid UTF-8"), "{error}");
     }
 
     #[test]

@@ -3,15 +3,16 @@
 //! order and further columns. Spaces can separate the fields too, as for rpk.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 
-use csv::{ReaderBuilder, StringRecord};
 use ottla_client::TopicPartition;
-use ottla_config::text::decode;
 use ottla_protocol::Offset;
 
-/// Field separators. A line is split by the first of these that it contains.
-const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
+use crate::commands::produce::csv_rows::{CsvError, CsvReader};
+use crate::escape::escaped;
+
 /// For each field, the names that its column may have, in lower case.
 const COLUMN_NAMES: [&[&str]; 4] = [
     &["group"],
@@ -28,79 +29,65 @@ const COLUMN_NAMES: [&[&str]; 4] = [
 
 /// Reads the offset of each partition that the file lists for this group.
 pub(super) fn read(path: &Path, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, String> {
-    let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-    let bytes = std::fs::read(path).map_err(|error| named(&error))?;
-    let file = decode(&bytes).map_err(|error| named(&error))?;
-    parse(&file.text, group).map_err(|error| format!("{}:{error}", path.display()))
+    let file = File::open(path).map_err(|error| error.to_string());
+    file.and_then(|it| parse(it, group))
+        .map_err(|error| escaped(&format!("{}: {error}", path.display())))
 }
 
-/// An error begins with the number of its line.
-fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, String> {
-    let mut offsets = BTreeMap::new();
-    let (mut others, mut columns) = (0, None);
-    // Old spreadsheets end lines with CR alone.
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    for (number, line) in (1..).zip(text.lines()) {
-        // Spreadsheets announce the separator in such a line, and keep empty columns.
-        let line = if line.starts_with("sep=") { "" } else { line };
-        let cells = cells(line);
-        let mut fields: Vec<&str> = cells.iter().map(strip_quotes).collect();
-        if let [only] = fields[..] {
-            fields = only.split_whitespace().collect();
+fn parse(source: impl Read, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, String> {
+    let mut rows = CsvReader::open(source, None).map_err(|error| match error {
+        CsvError::Delimiter => {
+            "line 1 has more than one of comma, semicolon and tab: use only one".to_owned()
         }
+        other => other.to_string(),
+    })?;
+    let (mut offsets, mut others, mut columns) = (BTreeMap::new(), 0, None);
+    while let Some(cells) = rows.next_row().map_err(|error| error.to_string())? {
+        let invalid = |text: &str, what| format!("line {}: \"{text}\" is not {what}", rows.line);
+        let mut fields: Vec<&str> = match &cells[..] {
+            [only] => only.split_whitespace().collect(),
+            // People add spaces, even before a quote.
+            _ => cells.iter().map(|it| it.trim().trim_matches('"')).collect(),
+        };
         if let Some(named) = named_columns(&fields) {
             columns = Some(named);
             continue;
+        } else if let Some(columns) = &columns {
+            let field = |column: &usize| fields.get(*column).copied().unwrap_or_default();
+            fields = columns.iter().map(field).collect();
         }
-        if let Some(columns) = columns
-            .as_ref()
-            .filter(|_| fields.iter().any(|it| !it.is_empty()))
-        {
-            fields = columns
-                .iter()
-                .map(|it| fields.get(*it).copied().unwrap_or_default())
-                .collect();
-        }
-        while fields.len() > 3 && fields.last().is_some_and(|field| field.is_empty()) {
-            fields.pop();
+        // Spreadsheets keep empty columns.
+        while columns.is_none() && fields.len() > 3 && fields.pop_if(|it| it.is_empty()).is_some() {
         }
         let (of, topic, partition, offset) = match fields[..] {
-            _ if fields.iter().all(|field| field.is_empty()) => continue,
             [topic, partition, offset] if !topic.is_empty() => (group, topic, partition, offset),
             [of, topic, partition, offset] if !topic.is_empty() => (of, topic, partition, offset),
             _ => {
-                return Err(format!(
-                    "{number}: \"{line}\" is not in the format topic,partition,offset"
+                return Err(invalid(
+                    &cells.join(","),
+                    "in the format topic,partition,offset",
                 ));
             }
         };
-        let count = |text: &str, what| {
-            // Data frames write 12 as 12.0, whereas 1.000 may mean a thousand.
-            let count = text
-                .strip_suffix(".0")
-                .unwrap_or(text)
-                .parse::<i64>()
-                .ok()
-                .filter(|count| *count >= 0);
-            count.ok_or_else(|| format!("{number}: \"{text}\" is not {what}"))
-        };
-        let partition = i32::try_from(count(partition, "a valid partition number")?)
-            .map_err(|_| format!("{number}: \"{partition}\" is not a valid partition number"))?;
-        let offset = Offset(count(offset, "an offset")?);
+        let index = partition.parse().ok().filter(|it| *it >= 0);
+        let index = index.ok_or_else(|| invalid(partition, "a valid partition number"))?;
+        let number = offset.parse().ok().filter(|it| *it >= 0);
+        let offset = Offset(number.ok_or_else(|| invalid(offset, "an offset"))?);
+        let partition = TopicPartition::new(topic, index);
         if of != group {
             others += 1;
-            continue;
-        }
-        let partition = TopicPartition::new(topic, partition);
-        if offsets.insert(partition.clone(), offset).is_some() {
-            return Err(format!("{number}: {partition} is listed more than once"));
+        } else if offsets.insert(partition.clone(), offset).is_some() {
+            return Err(format!(
+                "line {}: {partition} is listed more than once",
+                rows.line
+            ));
         }
     }
     match (offsets.is_empty(), others) {
         (false, _) => Ok(offsets),
-        (true, 0) => Err(" the file contains no offsets".to_owned()),
+        (true, 0) => Err("the file contains no offsets".to_owned()),
         (true, _) => Err(format!(
-            " the file contains offsets only for other groups, not for {group}"
+            "the file contains offsets only for other groups, not for {group}"
         )),
     }
 }
@@ -121,29 +108,12 @@ fn named_columns(fields: &[&str]) -> Option<Vec<usize>> {
     )
 }
 
-/// Splits a line, in which spreadsheets quote what has a separator in it: "1,500".
-fn cells(line: &str) -> StringRecord {
-    let separator = SEPARATORS.into_iter().find(|it| line.contains(*it as char));
-    let mut reader = ReaderBuilder::new()
-        .delimiter(separator.unwrap_or(b','))
-        .has_headers(false)
-        .from_reader(line.as_bytes());
-    let mut cells = StringRecord::new();
-    reader.read_record(&mut cells).ok(); // a line of text in memory can always be read
-    cells
-}
-
-/// Strips the whitespace that people add, and quotes behind it.
-fn strip_quotes(field: &str) -> &str {
-    field.trim().trim_matches('"').trim()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn check(text: &str, expected: Result<&[(&str, i32, i64)], &str>) {
-        let read = parse(text, "billing");
+        let read = parse(text.as_bytes(), "billing");
         let expected = expected.map(|rows| {
             let row = |(topic, partition, offset): &(&str, i32, i64)| {
                 (TopicPartition::new(*topic, *partition), Offset(*offset))
@@ -162,7 +132,7 @@ mod tests {
             "orders,0,12\rorders,1,7\r",
             "\"orders\";0;12\n;;\n\"orders\";1;7\n",
             "Topic\tPartition\tOffset\norders\t0\t 12 \norders\t1\t7\n\n",
-            "offset,note,Topic,partition\n12,x,orders,0\n\n7.0,,orders,1.0\n",
+            "offset,note,Topic,partition\n12,x,orders,0\n\n7,,orders,1\n",
             "orders 0 12\norders  1  7\n",
             "sep=,\norders,0,12,\norders,1,7,\n",
             "billing,orders,0,12\nother,orders,0,3\nbilling,orders,1,7\n",
@@ -175,26 +145,32 @@ mod tests {
     fn errors_name_their_line() {
         check(
             "orders,0\n",
-            Err("1: \"orders,0\" is not in the format topic,partition,offset"),
+            Err("line 1: \"orders,0\" is not in the format topic,partition,offset"),
         );
         check(
             "a,0,1\na,x,1",
-            Err("2: \"x\" is not a valid partition number"),
+            Err("line 2: \"x\" is not a valid partition number"),
         );
-        check("a,0,1.000", Err("1: \"1.000\" is not an offset"));
-        check("a,0,\"1,500\"", Err("1: \"1,500\" is not an offset"));
+        check("a,0,1.000", Err("line 1: \"1.000\" is not an offset"));
+        check("a,0,\"1,500\"", Err("line 1: \"1,500\" is not an offset"));
         check(
             ",0,1",
-            Err("1: \",0,1\" is not in the format topic,partition,offset"),
+            Err("line 1: \",0,1\" is not in the format topic,partition,offset"),
         );
-        check("a,0,-1", Err("1: \"-1\" is not an offset"));
-        check("a,0,1\na,0,2", Err("2: a-0 is listed more than once"));
-        check("", Err(" the file contains no offsets"));
-        // A name that contains another separator is not split into group and topic.
-        check("or\tders,0,1", Ok(&[("or\tders", 0, 1)]));
+        check("a,0,-1", Err("line 1: \"-1\" is not an offset"));
+        check("a,0,1\na,0,2", Err("line 2: a-0 is listed more than once"));
+        check("", Err("the file contains no offsets"));
+        check(
+            "or\tders,0,1",
+            Err("line 1 has more than one of comma, semicolon and tab: use only one"),
+        );
+        check(
+            "group,topic,partition,offset\nbilling,7,0,",
+            Err("line 2: \"\" is not an offset"),
+        );
         check(
             "other,a,0,1",
-            Err(" the file contains offsets only for other groups, not for billing"),
+            Err("the file contains offsets only for other groups, not for billing"),
         );
     }
 }

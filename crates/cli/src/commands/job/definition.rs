@@ -60,13 +60,7 @@ pub(in crate::commands) fn read_text(path: &Path) -> Result<String, CommandError
     // UTF-16 has two bytes for most characters.
     let bytes = read_limited(path, 2 * TEXT_BYTES_MAX as u64 + 2).map_err(|it| invalid(&it))?;
     let decoded = decode(&bytes).map_err(|it| invalid(&it))?;
-    if decoded.is_guessed {
-        message!(
-            "warning: {} is not UTF-8, so it is read as Latin-1",
-            path.display()
-        );
-    }
-    Ok(decoded.text.replace("\r\n", "\n"))
+    Ok(decoded.replace("\r\n", "\n"))
 }
 
 impl NewJobArgs {

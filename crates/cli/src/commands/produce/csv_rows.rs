@@ -45,12 +45,12 @@ pub(super) struct CsvArgs {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum CsvError {
+pub(in crate::commands) enum CsvError {
     #[error(
         "the first row has more than one of comma, semicolon and tab: name the one between the cells with --delimiter"
     )]
     Delimiter,
-    #[error("the file is not text, or is UTF-16 without a byte-order mark: save it as CSV UTF-8")]
+    #[error("line 1 is not text, or is UTF-16 without a byte-order mark: save it as CSV UTF-8")]
     NotText,
     #[error(
         "line {0} is not valid UTF-8, as in a file with a Windows code page: save it as CSV UTF-8"
@@ -89,8 +89,15 @@ enum CsvError {
 type Source<R> =
     Take<Chain<Chain<Cursor<Vec<u8>>, BufReader<LineFeeds<Utf8Reader<R>>>>, &'static [u8]>>;
 
-struct CsvRows<R> {
+/// Splits CSV into rows of cells, for all commands that read it.
+pub(in crate::commands) struct CsvReader<R> {
     reader: csv::Reader<Source<R>>,
+    /// The line on which the last row begins.
+    pub(in crate::commands) line: u64,
+}
+
+struct CsvRows<R> {
+    reader: CsvReader<R>,
     names: Vec<String>,
     key: Option<usize>,
     value: Option<usize>,
@@ -99,8 +106,6 @@ struct CsvRows<R> {
     null: Option<String>,
     /// The file comes from `ottla consume --csv`.
     is_export: bool,
-    /// The line on which the last row begins.
-    line: u64,
 }
 
 fn parse_delimiter(text: &str) -> Result<u8, String> {
@@ -138,18 +143,8 @@ pub(super) fn read(
 
 impl<R: Read> CsvRows<R> {
     fn open(source: R, args: &CsvArgs) -> Result<CsvRows<R>, CsvError> {
-        let mut source = BufReader::new(LineFeeds {
-            source: Utf8Reader::new(source),
-            is_after_return: false,
-        });
-        let (beginning, delimiter) = read_beginning(&mut source, args.delimiter)?;
-        let reader = ReaderBuilder::new()
-            .delimiter(delimiter)
-            .has_headers(false)
-            .flexible(true)
-            .from_reader(Cursor::new(beginning).chain(source).chain(END).take(0));
         let mut rows = CsvRows {
-            reader,
+            reader: CsvReader::open(source, args.delimiter)?,
             names: Vec::new(),
             key: None,
             value: None,
@@ -157,9 +152,8 @@ impl<R: Read> CsvRows<R> {
             omits_empty: args.omit_empty,
             null: args.null.clone(),
             is_export: false,
-            line: 0,
         };
-        let Some(heading) = rows.next_row()? else {
+        let Some(heading) = rows.reader.next_row()? else {
             return Ok(rows);
         };
         for name in heading.iter().map(|it| it.trim().to_owned()) {
@@ -197,11 +191,11 @@ impl<R: Read> CsvRows<R> {
         let mut batch = LineBatch::default();
         while batch.keys.len() < rows_max
             && batch.size_bytes() < lines::READ_BYTES
-            && let Some(cells) = self.next_row()?
+            && let Some(cells) = self.reader.next_row()?
         {
             let value = self.value_of(&cells)?;
             batch.push(value.as_bytes());
-            batch.numbers.push(self.line);
+            batch.numbers.push(self.reader.line);
             batch.keys.push(
                 self.key
                     .map(|it| self.cell(&cells[it]).to_owned())
@@ -211,36 +205,9 @@ impl<R: Read> CsvRows<R> {
         Ok(Some(batch).filter(|it| !it.keys.is_empty()))
     }
 
-    /// Skips the rows whose cells are all empty.
-    fn next_row(&mut self) -> Result<Option<Vec<String>>, CsvError> {
-        let mut row = ByteRecord::new();
-        loop {
-            self.reader.get_mut().set_limit(LINE_BYTES_MAX as u64);
-            let has_row = self
-                .reader
-                .read_byte_record(&mut row)
-                .map_err(io::Error::from)?;
-            let breaks = row.as_slice().iter().filter(|it| **it == b'\n').count() as u64;
-            self.line = self.reader.position().line().saturating_sub(breaks + 1);
-            if self.reader.get_ref().limit() == 0 {
-                return Err(CsvError::TooLong);
-            } else if row.as_slice().ends_with(END) {
-                return Err(CsvError::OpenQuote(self.line + 1));
-            } else if !has_row || row.as_slice() == b"\0" {
-                return Ok(None);
-            } else if !row.as_slice().trim_ascii().is_empty() {
-                let cells: Result<_, _> = row
-                    .iter()
-                    .map(|it| str::from_utf8(it).map(str::to_owned))
-                    .collect();
-                return cells.map(Some).map_err(|_| CsvError::Encoding(self.line));
-            }
-        }
-    }
-
     fn value_of(&self, cells: &[String]) -> Result<String, CsvError> {
         let (line, expected) = (
-            self.line,
+            self.reader.line,
             self.names
                 .iter()
                 .rposition(|it| !it.is_empty())
@@ -288,6 +255,50 @@ impl<R: Read> CsvRows<R> {
             without_apostrophe(cell)
         } else {
             cell
+        }
+    }
+}
+
+impl<R: Read> CsvReader<R> {
+    /// Without a delimiter, the first row decides.
+    pub(in crate::commands) fn open(source: R, delimiter: Option<u8>) -> Result<Self, CsvError> {
+        let mut source = BufReader::new(LineFeeds {
+            source: Utf8Reader::new(source),
+            is_after_return: false,
+        });
+        let (beginning, delimiter) = read_beginning(&mut source, delimiter)?;
+        let reader = ReaderBuilder::new()
+            .delimiter(delimiter)
+            .has_headers(false)
+            .flexible(true)
+            .from_reader(Cursor::new(beginning).chain(source).chain(END).take(0));
+        Ok(CsvReader { reader, line: 0 })
+    }
+
+    /// Skips the rows whose cells are all empty.
+    pub(in crate::commands) fn next_row(&mut self) -> Result<Option<Vec<String>>, CsvError> {
+        let mut row = ByteRecord::new();
+        loop {
+            self.reader.get_mut().set_limit(LINE_BYTES_MAX as u64);
+            let has_row = self
+                .reader
+                .read_byte_record(&mut row)
+                .map_err(io::Error::from)?;
+            let breaks = row.as_slice().iter().filter(|it| **it == b'\n').count() as u64;
+            self.line = self.reader.position().line().saturating_sub(breaks + 1);
+            if self.reader.get_ref().limit() == 0 {
+                return Err(CsvError::TooLong);
+            } else if row.as_slice().ends_with(END) {
+                return Err(CsvError::OpenQuote(self.line + 1));
+            } else if !has_row || row.as_slice() == b"\0" {
+                return Ok(None);
+            } else if !row.as_slice().trim_ascii().is_empty() {
+                let cells: Result<_, _> = row
+                    .iter()
+                    .map(|it| str::from_utf8(it).map(str::to_owned))
+                    .collect();
+                return cells.map(Some).map_err(|_| CsvError::Encoding(self.line));
+            }
         }
     }
 }

@@ -1,118 +1,72 @@
 //! Converts input to UTF-8 by its byte order mark: Windows' PowerShell writes UTF-16, and editors put a mark before
 //! UTF-8 as well. Without a mark the bytes are left as they are.
+//!
+//! The reader of `encoding_rs_io` is not used, because it replaces damaged UTF-16 without an error.
 
-use std::io::{self, Read};
+use std::collections::VecDeque;
+use std::io::{self, BufRead, BufReader, Chain, Cursor, Read};
 
-/// Bytes read at a time from UTF-16 input.
-const CHUNK_BYTES: usize = 64 * 1024;
-const UTF8_MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 pub(super) struct Utf8Reader<R> {
-    source: R,
-    encoding: InputEncoding,
-    /// Read and not yet decoded.
-    raw: Vec<u8>,
+    /// The bytes in which a mark was looked for, and the rest.
+    source: Chain<Cursor<Vec<u8>>, BufReader<R>>,
+    utf16: Option<Decoder>,
     /// Decoded and not yet returned.
-    ready: Vec<u8>,
-}
-
-#[derive(Clone, Copy)]
-enum InputEncoding {
-    /// Nothing was read yet.
-    Unknown,
-    Bytes,
-    Utf16(fn([u8; 2]) -> u16),
+    ready: VecDeque<u8>,
+    ended_lines: usize,
+    is_damaged: bool,
 }
 
 impl<R: Read> Utf8Reader<R> {
     pub(super) fn new(source: R) -> Self {
         Utf8Reader {
-            source,
-            encoding: InputEncoding::Unknown,
-            raw: Vec::new(),
-            ready: Vec::new(),
+            source: Cursor::default().chain(BufReader::new(source)),
+            utf16: None,
+            ready: VecDeque::new(),
+            ended_lines: 0,
+            is_damaged: false,
         }
-    }
-
-    /// Reads no more than it needs, because a person may be typing.
-    fn detect_encoding(&mut self) -> io::Result<()> {
-        let may_be_mark = |raw: &[u8]| {
-            UTF8_MARK.starts_with(raw) && raw.len() < 3 || matches!(raw, [0xff] | [0xfe])
-        };
-        while may_be_mark(&self.raw) && self.read_more(1)? > 0 {}
-        self.encoding = match self.raw[..] {
-            [0xff, 0xfe] => InputEncoding::Utf16(u16::from_le_bytes),
-            [0xfe, 0xff] => InputEncoding::Utf16(u16::from_be_bytes),
-            _ => InputEncoding::Bytes,
-        };
-        let raw = std::mem::take(&mut self.raw);
-        if matches!(self.encoding, InputEncoding::Bytes) && raw != UTF8_MARK {
-            self.ready = raw;
-        }
-        Ok(())
-    }
-
-    fn read_more(&mut self, most: usize) -> io::Result<usize> {
-        let before = self.raw.len();
-        self.raw.resize(before + most, 0);
-        let count = loop {
-            match self.source.read(&mut self.raw[before..]) {
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                result => break result,
-            }
-        };
-        self.raw.truncate(before + *count.as_ref().unwrap_or(&0));
-        count
-    }
-
-    /// Decodes the complete units that come next; nothing at the end.
-    fn decode_more(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<()> {
-        let invalid =
-            || io::Error::new(io::ErrorKind::InvalidData, "the input is not valid UTF-16");
-        while self.ready.is_empty() {
-            let is_end = self.read_more(CHUNK_BYTES)? == 0;
-            let (pairs, _) = self.raw.as_chunks::<2>();
-            let mut units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
-            // The other half of a surrogate pair may still follow.
-            if !is_end
-                && units
-                    .last()
-                    .is_some_and(|unit| (0xd800..0xdc00).contains(unit))
-            {
-                units.pop();
-            }
-            self.raw.drain(..2 * units.len());
-            let text = String::from_utf16(&units).map_err(|_| invalid())?;
-            self.ready = text.into_bytes();
-            if is_end {
-                return self.raw.is_empty().then_some(()).ok_or_else(invalid);
-            }
-        }
-        Ok(())
     }
 }
 
 impl<R: Read> Read for Utf8Reader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if matches!(self.encoding, InputEncoding::Unknown) {
-            self.detect_encoding()?;
+        let (start, rest) = self.source.get_mut();
+        if start.get_ref().is_empty() {
+            // This does not wait for a second line, because a person may be typing.
+            rest.take(3).read_until(b'\n', start.get_mut())?;
+            let (encoding, mark_bytes) = Encoding::for_bom(start.get_ref()).unwrap_or((UTF_8, 0));
+            start.set_position(mark_bytes as u64);
+            self.utf16 = (encoding != UTF_8).then(|| encoding.new_decoder_without_bom_handling());
         }
-        if self.ready.is_empty() {
-            match self.encoding {
-                InputEncoding::Utf16(unit) => self.decode_more(unit)?,
-                InputEncoding::Unknown | InputEncoding::Bytes => return self.source.read(buffer),
+        while self.ready.is_empty() {
+            if self.is_damaged {
+                let line = self.ended_lines + 1;
+                return Err(io::Error::other(format!("line {line} is not valid UTF-16")));
             }
+            let Some(decoder) = &mut self.utf16 else {
+                return self.source.read(buffer);
+            };
+            let raw = self.source.fill_buf()?;
+            let (mut text, is_end) = (String::with_capacity(2 * raw.len() + 8), raw.is_empty());
+            let (result, count) =
+                decoder.decode_to_string_without_replacement(raw, &mut text, is_end);
+            self.source.consume(count);
+            self.is_damaged = matches!(result, DecoderResult::Malformed(..));
+            self.ended_lines += text.matches('\n').count();
+            self.ready = text.into_bytes().into();
+            self.utf16.take_if(|_| is_end);
         }
-        let count = self.ready.len().min(buffer.len());
-        buffer[..count].copy_from_slice(&self.ready[..count]);
-        self.ready.drain(..count);
-        Ok(count)
+        self.ready.read(buffer)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const UTF8_MARK: [u8; 3] = [0xef, 0xbb, 0xbf];
 
     /// Returns one byte at a time.
     struct Drops<'a>(&'a [u8]);
@@ -158,6 +112,21 @@ mod tests {
         );
         check(&[0xff, 0xfe, b'a'], None);
         check(&[0xff, 0xfe, 0x3d, 0xd8], None);
+    }
+
+    #[test]
+    fn damaged_utf16_is_an_error_after_the_lines_before_it() {
+        let mut read = Vec::new();
+        let mut source = Utf8Reader::new(&b"\xff\xfea\0\n\0\x3d\xd8b\0"[..]);
+        let error = source.read_to_end(&mut read).unwrap_err();
+        assert_eq!(read, b"a\n");
+        assert_eq!(error.to_string(), "line 2 is not valid UTF-16");
+    }
+
+    #[test]
+    fn a_short_first_line_does_not_wait_for_the_next() {
+        let mut source = Utf8Reader::new(Drops(b"a\nb"));
+        assert_eq!(source.read(&mut [0; 9]).unwrap(), 2);
     }
 
     #[test]

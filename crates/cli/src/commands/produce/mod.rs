@@ -11,7 +11,7 @@
 //! - [`deliveries`]: the results of the records.
 
 pub(super) mod builder;
-mod csv_rows;
+pub(super) mod csv_rows;
 mod deliveries;
 mod encoding;
 mod hints;

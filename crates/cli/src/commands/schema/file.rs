@@ -79,13 +79,7 @@ pub(in crate::commands) fn read_text(path: &Path) -> Result<String, String> {
     };
     let bytes = bytes.map_err(|why| named(&why))?;
     let decoded = decode(&bytes).map_err(|why| named(&why))?;
-    if decoded.is_guessed {
-        // A wrong guess would change the schema.
-        return Err(named(
-            &"the file is not encoded in UTF-8 or UTF-16: save it as UTF-8",
-        ));
-    }
-    Ok(decoded.text.replace("\r\n", "\n"))
+    Ok(decoded.replace("\r\n", "\n"))
 }
 
 /// By the file's extension, or else by the text.

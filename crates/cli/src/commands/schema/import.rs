@@ -131,11 +131,7 @@ fn read(file: &Path) -> Result<SchemasTopic, String> {
     };
     read.map_err(|error| error.to_string())?;
     let decoded = decode(&bytes).map_err(|error| error.to_string())?;
-    if decoded.is_guessed {
-        // A wrong guess would change schemas.
-        return Err("the file is not encoded in UTF-8 or UTF-16: save it as UTF-8".to_owned());
-    }
-    SchemasTopic::read(&decoded.text)
+    SchemasTopic::read(&decoded)
 }
 
 /// For links, which import the schemas of their source.

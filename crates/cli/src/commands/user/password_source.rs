@@ -6,7 +6,6 @@ use std::io::{self, IsTerminal, Read};
 use std::path::Path;
 
 use ottla_config::text;
-use ottla_platform::terminal::read_hidden_line;
 use ottla_security::secret::Secret;
 
 use crate::failure::CommandError;
@@ -56,11 +55,7 @@ pub(crate) fn surprise_in(password: &str) -> Option<&'static str> {
 
 /// The password in a file as editors and shells save it: without the byte order mark and one end of a line.
 fn decode(bytes: &[u8]) -> Result<Secret, String> {
-    let decoded = text::decode(bytes).map_err(|error| error.to_string())?;
-    if decoded.is_guessed {
-        return Err("the password is not valid UTF-8: save it as UTF-8".to_owned());
-    }
-    let text = &*decoded.text;
+    let text = &*text::decode(bytes).map_err(|error| error.to_string())?;
     let line = text.strip_suffix('\n').unwrap_or(text);
     let password = line.strip_suffix('\r').filter(|_| line != text);
     match password.unwrap_or(line) {
@@ -74,7 +69,7 @@ fn decode(bytes: &[u8]) -> Result<Secret, String> {
 
 fn ask(user: &str) -> Result<Secret, CommandError> {
     let read = |prompt: &str| {
-        let line = read_hidden_line(prompt);
+        let line = rpassword::prompt_password(prompt);
         line.map_err(|error| CommandError::Failed(format!("cannot read the password: {error}")))
     };
     let password = read(&format!("New password for {user}: "))?;
