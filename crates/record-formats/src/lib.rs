@@ -6,7 +6,8 @@
 //! - [`decode`] makes a record readable, and [`encode`] does the opposite. [`internal`] decodes the internal topics.
 //! - [`filter`] selects records.
 //! - [`envelope`] writes a whole record as JSON and reads it again, and [`table`] writes it as CSV.
-//! - [`json`] works on JSON text without building values, and [`schema_text`] shows and compares schemas.
+//! - [`json`] works on JSON text without building values, and [`json_stream`] splits a stream of it.
+//! - [`schema_text`] shows and compares schemas.
 
 pub mod decode;
 pub mod encode;
@@ -15,6 +16,7 @@ pub mod filter;
 pub mod format;
 pub mod internal;
 pub mod json;
+pub mod json_stream;
 pub mod key_encodings;
 pub mod schema_text;
 pub mod table;

@@ -4,119 +4,53 @@
 
 use std::io::{self, Read};
 
+use ottla_record_formats::json_stream::JsonSplitter;
+
 use super::encoding::Utf8Reader;
 use super::lines::{InputBatches, LINE_BYTES_MAX, LineBatch, READ_BYTES, read_with};
 
-#[derive(Default)]
-struct JsonSplitter {
-    /// The value that has not ended yet, and the line on which it began.
-    value: Vec<u8>,
-    first_line: u64,
-    ended_lines: u64,
-    previous: u8,
-    depth: usize,
-    is_in_array: bool,
-    is_in_string: bool,
-    is_escaped: bool,
-}
-
 pub(in crate::commands) fn read(source: impl Read + Send + 'static) -> InputBatches {
     let (mut source, mut buffer) = (Utf8Reader::new(source), vec![0; READ_BYTES]);
-    let (mut splitter, mut has_ended) = (JsonSplitter::default(), false);
+    let (mut splitter, mut is_in_array, mut has_ended) = (JsonSplitter::default(), false, false);
     read_with(move || {
         let mut batch = LineBatch::default();
         while batch.numbers.is_empty() {
-            if has_ended {
-                return splitter.check_end().map(|()| None);
+            if has_ended && is_in_array {
+                return Err(io::Error::other("the JSON array has no closing bracket"));
+            } else if has_ended {
+                return Ok(None);
+            } else if splitter.pending().len() > LINE_BYTES_MAX {
+                return Err(io::Error::other(format!(
+                    "the JSON value on line {} is larger than {LINE_BYTES_MAX} bytes",
+                    splitter.line()
+                )));
             }
             match source.read(&mut buffer) {
-                Ok(0) => {
-                    has_ended = true;
-                    splitter.end_value(&mut batch);
-                }
-                Ok(count) => splitter.push(&buffer[..count], &mut batch)?,
+                Ok(0) => has_ended = true,
+                Ok(count) => splitter.push(&buffer[..count]),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
+            }
+            while let Some(value) = splitter.next_value(|it| is_separator(it, &mut is_in_array)) {
+                batch.push(&value);
+                batch.numbers.push(splitter.line());
+            }
+            if has_ended && !splitter.pending().is_empty() {
+                batch.push(splitter.pending());
+                batch.numbers.push(splitter.line());
             }
         }
         Ok(Some(batch))
     })
 }
 
-impl JsonSplitter {
-    fn push(&mut self, bytes: &[u8], batch: &mut LineBatch) -> io::Result<()> {
-        for &byte in bytes {
-            self.ended_lines +=
-                u64::from(byte == b'\r' || (byte == b'\n' && self.previous != b'\r'));
-            self.previous = byte;
-            if self.is_in_string {
-                self.value.push(byte);
-                match byte {
-                    // No string has a line break, so the value is invalid. It ends here, and not with the input.
-                    b'\n' | b'\r' => {
-                        (self.is_in_string, self.is_escaped, self.depth) = (false, false, 0)
-                    }
-                    _ if self.is_escaped => self.is_escaped = false,
-                    b'\\' => self.is_escaped = true,
-                    b'"' => self.is_in_string = false,
-                    _ => {}
-                }
-                if !self.is_in_string && self.depth == 0 {
-                    self.end_value(batch);
-                }
-            } else {
-                self.push_outside_of_string(byte, batch);
-            }
-        }
-        if self.value.len() > LINE_BYTES_MAX {
-            return Err(io::Error::other(format!(
-                "the JSON value on line {} is larger than {LINE_BYTES_MAX} bytes",
-                self.first_line
-            )));
-        }
-        Ok(())
+fn is_separator(byte: u8, is_in_array: &mut bool) -> bool {
+    match (byte, *is_in_array) {
+        (b' ' | b'\t' | b'\n' | b'\r', _) | (b',', true) => {}
+        (b'[', false) | (b']', true) => *is_in_array = !*is_in_array,
+        _ => return false,
     }
-
-    fn push_outside_of_string(&mut self, byte: u8, batch: &mut LineBatch) {
-        match (self.depth, byte, self.is_in_array) {
-            (0, b' ' | b'\t' | b'\n' | b'\r', _) | (0, b',', true) => return self.end_value(batch),
-            (0, b'[', false) | (0, b']', true) => {
-                self.is_in_array = byte == b'[';
-                return self.end_value(batch);
-            }
-            _ => {}
-        }
-        if self.value.is_empty() {
-            self.first_line = self.ended_lines + 1;
-        }
-        self.value.push(byte);
-        match byte {
-            b'"' => self.is_in_string = true,
-            b'{' | b'[' => self.depth += 1,
-            b'}' | b']' => {
-                self.depth = self.depth.saturating_sub(1);
-                if self.depth == 0 {
-                    self.end_value(batch);
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn end_value(&mut self, batch: &mut LineBatch) {
-        if !self.value.is_empty() {
-            batch.push(&self.value);
-            batch.numbers.push(self.first_line);
-            self.value.clear();
-        }
-    }
-
-    fn check_end(&self) -> io::Result<()> {
-        if self.is_in_array {
-            return Err(io::Error::other("the JSON array has no closing bracket"));
-        }
-        Ok(())
-    }
+    true
 }
 
 #[cfg(test)]

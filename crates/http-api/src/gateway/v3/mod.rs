@@ -2,14 +2,13 @@
 //!
 //! - [`table`]: the paths; [`resource`]: the JSON that all resources have;
 //! - [`cluster`], [`topics`], [`configs`], [`groups`]: administration;
-//! - [`stream`], with [`splitter`] and [`record`]: writing records.
+//! - [`stream`], with [`record`]: writing records.
 
 mod cluster;
 mod configs;
 mod groups;
 mod record;
 mod resource;
-mod splitter;
 mod stream;
 mod table;
 mod topics;

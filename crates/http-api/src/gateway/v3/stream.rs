@@ -10,13 +10,13 @@ use bytes::Bytes;
 use futures::StreamExt;
 use http_body_util::BodyExt;
 use ottla_client::text::timestamps::format_timestamp_ms;
+use ottla_record_formats::json_stream::JsonSplitter;
 use serde_json::{Value, json};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use super::record::{ConvertedRecord, RecordConverter};
 use super::resource::{JSON, cluster_id, with_code_of_version_3};
-use super::splitter::{NotAnObject, ObjectSplitter};
 use crate::gateway::append::append;
 use crate::gateway::call::GatewayCall;
 use crate::gateway::error::{GatewayError, GatewayErrorCode, GatewayResult};
@@ -29,12 +29,13 @@ use crate::reply::response;
 
 /// Of the message in a result, since a group has many results.
 const MESSAGE_CHARACTERS_MAX: usize = 500;
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 struct RecordStream {
     call: Arc<GatewayCall>,
     /// `None` once nothing more is read.
     body: Option<Body>,
-    splitter: ObjectSplitter,
+    splitter: JsonSplitter,
     /// For the bytes that have been read, until their records are written.
     memory: Option<OwnedSemaphorePermit>,
 }
@@ -44,7 +45,7 @@ pub(super) async fn produce(call: Arc<GatewayCall>, body: Body) -> GatewayResult
     let mut stream = RecordStream {
         call,
         body: Some(body),
-        splitter: ObjectSplitter::default(),
+        splitter: JsonSplitter::default(),
         memory: None,
     };
     // A client that expects "100 Continue" gets that only if the body is read before the response begins.
@@ -70,13 +71,13 @@ impl RecordStream {
         let written = write(&self.call, objects).await;
         let mut results = written.unwrap_or_else(|error| vec![Err(error); count]);
         if let Some(error) = ending {
-            (self.body, self.splitter) = (None, ObjectSplitter::default());
+            (self.body, self.splitter) = (None, JsonSplitter::default());
             results.push(Err(error));
         }
         self.memory = self
             .memory
             .take()
-            .and_then(|mut it| it.split(self.splitter.pending_bytes()));
+            .and_then(|mut it| it.split(self.splitter.pending().len()));
         let lines = results
             .into_iter()
             .map(|it| format!("{}\r\n", it.unwrap_or_else(error_json)));
@@ -86,10 +87,7 @@ impl RecordStream {
     async fn read_group(&mut self, objects: &mut Vec<Bytes>) -> Result<(), GatewayError> {
         let (mut size_bytes, mut deadline) = (0, Instant::now() + STREAM_IDLE_MAX);
         while objects.len() < STREAM_GROUP_RECORDS_MAX && size_bytes < BATCH_BYTES_MAX {
-            let next = self.splitter.next_object().map_err(|NotAnObject| {
-                GatewayErrorCode::BadRequest.because("The request body must be a sequence of JSON objects, without commas or brackets around them.")
-            })?;
-            if let Some(object) = next {
+            if let Some(object) = self.next_object()? {
                 size_bytes += object.len();
                 objects.push(object);
                 deadline = Instant::now() + STREAM_LINGER;
@@ -98,7 +96,7 @@ impl RecordStream {
             let incomplete =
                 || GatewayErrorCode::BadRequest.because("The request body is incomplete.");
             let Some(body) = &mut self.body else {
-                return if self.splitter.pending_bytes() == 0 {
+                return if self.splitter.pending().is_empty() {
                     Ok(())
                 } else {
                     Err(incomplete())
@@ -125,8 +123,19 @@ impl RecordStream {
         Ok(())
     }
 
+    fn next_object(&mut self) -> Result<Option<Bytes>, GatewayError> {
+        let is_separator = |it: u8| it.is_ascii_whitespace() || BYTE_ORDER_MARK.contains(&it);
+        let next = self.splitter.next_value(is_separator);
+        match next.as_deref().unwrap_or(self.splitter.pending()).first() {
+            None | Some(b'{') => Ok(next),
+            Some(_) => Err(GatewayErrorCode::BadRequest.because(
+                "The request body must be a sequence of JSON objects, without commas or brackets around them.",
+            )),
+        }
+    }
+
     fn push(&mut self, bytes: &[u8]) -> Result<(), GatewayError> {
-        if self.splitter.pending_bytes() > PRODUCED_BYTES_MAX {
+        if self.splitter.pending().len() > PRODUCED_BYTES_MAX {
             return Err(GatewayErrorCode::TooLarge.because(format!(
                 "A record exceeds the limit of {PRODUCED_BYTES_MAX} bytes."
             )));
