@@ -5,8 +5,9 @@ use std::path::Path;
 
 use ottla_tests::dead_letters::FailingQueue;
 use ottla_tests::metrics_page::{http_address, http_get_with};
+use ottla_tests::registry::RegistryClient;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, idle_member};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::product::released::features::{FeatureKind, ReleasedFeature, metrics, ottla, walk};
 use crate::product::released::{Features, jobs, routes};
@@ -66,6 +67,9 @@ pub(crate) fn collect(offers: &mut Features) {
     run(&broker, "topic create web --config ottla.key.index=history").succeed();
     let produce = run(&broker, "produce seen --key-separator :");
     produce.stdin("k:v\nk:w\n").succeed();
+    // A link makes the registry skip IDs, so the schema that the routes ask for comes first.
+    let first = json!({"schema": "\"string\"", "metadata": {"properties": {"a": "b"}}});
+    RegistryClient::of(&broker).register("seen-value", &first);
     let _source = jobs::collect(&broker, offers);
     FailingQueue::rejected(&broker, "queue", 1, 3);
     idle_member::join(&broker, "classic", "seen");

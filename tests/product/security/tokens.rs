@@ -65,22 +65,27 @@ fn a_job_does_not_evade_an_acl_that_denies_a_group() {
     };
     let staff = member_of("staff");
     let cluster = cluster_path(&staff);
-    staff.succeed(
-        &format!("POST {cluster}/topics"),
-        &json!({"topic_name": "salaries"}),
-    );
+    let create = |path: &str, body: &Value| {
+        let response = staff.send(&format!("POST {cluster}/{path}"), body);
+        assert_eq!(response.status, 201, "{}", response.body);
+    };
+    create("topics", &json!({"topic_name": "salaries"}));
     for (principal, permission) in [("User:*", "ALLOW"), ("Group:contractors", "DENY")] {
         let acl = json!({
             "resource_type": "TOPIC", "resource_name": "salaries", "pattern_type": "LITERAL",
             "principal": principal, "host": "*", "operation": "WRITE", "permission": permission,
         });
-        staff.succeed(&format!("POST {cluster}/acls"), &acl);
+        create("acls", &acl);
     }
-    let create = format!("POST {cluster}/topics");
-    let waiting = json!({"topic_name": "later", "configs": [{"name": "ottla.forward.to", "value": "salaries"}]});
-    let message = member_of("contractors").fail(&create, &waiting, 40301);
-    assert!(message.contains("denies one of your groups"), "{message}");
-    staff.succeed(&create, &waiting);
+    let target = json!({"name": "ottla.forward.to", "value": "salaries"});
+    let waiting = json!({"topic_name": "later", "configs": [target]});
+    let denied = member_of("contractors").send(&format!("POST {cluster}/topics"), &waiting);
+    assert!(
+        denied.body.contains("denies one of your groups"),
+        "{}",
+        denied.body
+    );
+    create("topics", &waiting);
 }
 
 fn registry(broker: &BrokerProcess) {

@@ -68,6 +68,8 @@ fn the_jobs_of_a_release_continue_from_its_data_and_from_its_backup() {
         ottla(&restored, "restore")
             .arg(directory.join(jobs::BACKUP))
             .succeed();
+        // These backups do not name the users of their jobs.
+        ottla(&restored, "job transfer forward.later").succeed();
         jobs::check(&restored);
     });
 }

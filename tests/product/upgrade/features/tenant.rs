@@ -84,6 +84,10 @@ pub(crate) fn check_backup(directory: &Path) {
     ottla(&broker, "restore")
         .arg(directory.join(BACKUP))
         .succeed();
+    // These backups do not name the users of their jobs.
+    for job in JOBS {
+        ottla(&broker, &format!("job transfer {job}")).succeed();
+    }
     ottla(&broker, "push rotate-secret acme.push").succeed();
     ottla(&broker, "job resume acme.table --from table --yes").succeed();
     check(&broker, &endpoint);
