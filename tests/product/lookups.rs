@@ -14,6 +14,7 @@ use crate::product::common::run::{
     wait_for_in_sync,
 };
 use crate::product::common::tiered_topic::{DirectoryStore, TIERED, eventually, files_in};
+use crate::product::gateway::run::cluster_path;
 
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
@@ -469,10 +470,13 @@ fn before_expected_offsets() {
             &format!("produce t --partition 0 --key {key} --value old"),
         );
     }
-    output(
-        &at,
-        "config alter topic t --set ottla.expected.offsets=strict",
+    // Unlike `ottla config alter`, the API does not look where the keys are.
+    let path = format!(
+        "{}/topics/t/configs/ottla.expected.offsets",
+        cluster_path(&http)
     );
+    let altered = http.send(&format!("PUT {path}"), &json!({"value": "strict"}));
+    assert_eq!(altered.status, 204, "{}", altered.body);
     for key in keys {
         assert_eq!(output(&at, &format!("get t {key}")), "old\n");
     }

@@ -122,13 +122,14 @@ fn a_link_copies_schemas_beside_those_of_its_own_cluster() {
 }
 
 fn a_link_that_may_not_read_all_subjects_is_not_promoted() {
-    let (east, (_other, west)) = (UserSite::start(&["linker"]), RegistrySite::start());
+    let (east, (_other, west)) = (UserSite::start(&["linker", "owner"]), RegistrySite::start());
+    east.allow_all("owner");
     east.root
         .run("acl create --allow User:linker --operation all --topic orders");
     east.root.run("produce orders --value one");
-    RegistrySite::of(&east.broker.broker)
-        .register("secret", "field")
-        .succeed();
+    let address = http_address(&east.broker.broker).expect("the log names it");
+    let register = format!("schema register secret-value - --type avro --registry {address}");
+    east.tool("owner", &register).stdin("\"int\"").succeed();
     let config = east.broker.file(
         "source.properties",
         UserSite::client_settings("linker").as_bytes(),

@@ -176,6 +176,15 @@ fn kept() {
         fs::rename(&aside, &object).expect("it is there");
     }
     run(&broker, "store adopt --yes");
+    eventually("the broker writes to the store again", || {
+        ottla_line(
+            &broker,
+            "store restore-topic t --as earlier --dry-run --kept",
+        )
+        .run()
+        .code
+            == Some(0)
+    });
     run(&broker, "store restore-topic t --as earlier --yes --kept");
     TestTopic::existing(&topic.at, "earlier").expect(0..200);
     ottla_line(&broker, "store prune --topic typo --yes")

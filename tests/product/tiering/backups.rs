@@ -253,8 +253,9 @@ fn expired() {
     // Their records are years old, and this broker does not get to its retention check.
     TestTopic::create(&old.bootstrap(), "plain", "-p 1").produce(0..10);
     let options = TIERED.replace(" -c retention.ms=-1", "");
-    TestTopic::create(&old.bootstrap(), "tiered", &options).produce(0..150);
-    store.expect_exactly(1, 1);
+    let tiered = TestTopic::create(&old.bootstrap(), "tiered", &options);
+    tiered.produce(0..150);
+    tiered.wait_for(OffsetSpec::LatestTiered, 99);
     run(&old, "store backup");
     for topic in ["plain", "tiered"] {
         let restore = format!("store restore-topic {topic} --as {topic}-copy --yes");
