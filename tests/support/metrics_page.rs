@@ -25,6 +25,7 @@ pub fn metric_at(address: &str, series: &str) -> Result<f64, String> {
     let lines = page.lines();
     let mut samples = lines.filter_map(|line| line.rsplit_once(' '));
     let found = samples.find(|(name, _)| *name == series);
+    crate::wait::note_seen(format_args!("{series}: {:?}", found.map(|it| it.1)));
     let value = found.and_then(|(_, value)| value.parse().ok());
     value.ok_or_else(|| format!("{address} has no metric {series}"))
 }

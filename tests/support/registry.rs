@@ -93,6 +93,7 @@ impl RegistryClient {
         let (head, body) = response
             .split_once("\r\n\r\n")
             .ok_or(io::ErrorKind::UnexpectedEof)?;
+        crate::wait::note_seen(format_args!("{line}: {response}"));
         let status = head.split(' ').nth(1).and_then(|it| it.parse().ok());
         Ok(RegistryResponse {
             status: status.ok_or(io::ErrorKind::InvalidData)?,

@@ -130,6 +130,7 @@ impl Tool {
             "not ended after {:?}: {finished}",
             self.time_limit
         );
+        wait::note_seen(&finished);
         finished
     }
 
