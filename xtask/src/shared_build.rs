@@ -10,12 +10,20 @@ use crate::shell::{self, CommandResult};
 /// The options of `cargo tree` that select what the program alone is built from.
 const PROGRAM: &[&str] = &["--package=ottla-cli", "--edges=normal,build"];
 /// The commands that have to reuse that build, with the options that select their packages.
-const COMMANDS: [(&str, &[&str]); 3] = [
+const COMMANDS: [(&str, &[&str]); 4] = [
     ("cargo run", &["--edges=normal,build"]),
     ("cargo test", &["--edges=normal,build,dev"]),
     (
         "cargo test --workspace",
         &["--workspace", "--edges=normal,build,dev"],
+    ),
+    (
+        ".ci/run",
+        &[
+            "--workspace",
+            "--features=ottla-tests/rdkafka",
+            "--edges=normal,build,dev",
+        ],
     ),
 ];
 

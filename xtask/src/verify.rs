@@ -7,6 +7,9 @@ use crate::{conventions, dependency_rules, shared_build, sim};
 
 #[derive(Args)]
 pub(crate) struct VerifyArgs {
+    /// Run only the checks that need no build: conventions, dependencies, format and licences
+    #[arg(long)]
+    quick: bool,
     /// Leave out `cargo test`
     #[arg(long)]
     skip_tests: bool,
@@ -29,6 +32,9 @@ pub(crate) fn run(arguments: &VerifyArgs) -> CommandResult {
     shell::run(shell::cargo().args(["fmt", "--all", "--check"]))?;
     if !arguments.skip_deny {
         deny()?;
+    }
+    if arguments.quick {
+        return Ok(());
     }
     lint(&arguments.features)?;
     if !arguments.skip_sim {
