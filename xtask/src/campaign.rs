@@ -4,7 +4,9 @@
 //! and the verdict. A step whose last line is good is skipped, so a second call continues the campaign and repeats what has failed.
 
 use std::collections::BTreeMap;
+use std::fs::OpenOptions;
 use std::fs::{self, File};
+use std::io::Write;
 use std::time::Instant;
 
 use clap::Args;
@@ -12,11 +14,10 @@ use clap::Args;
 use crate::docker::{BuildProfile, build_static};
 use crate::prove::FUZZ_TARGETS;
 use crate::releases::{LATEST_RELEASE, RELEASES};
-use crate::results::{append_line, commit, verdict};
 use crate::shell::{self, CommandResult};
 use crate::sim;
 
-pub(crate) const FILE: &str = "tests/campaign.tsv";
+const FILE: &str = "tests/campaign.tsv";
 const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
 /// Choose a new one for each release, and delete the file.
 const FIRST_SEED: u64 = 10_300_001;
@@ -158,7 +159,7 @@ fn steps() -> Vec<String> {
     let firsts = (FIRST_SEED..).step_by(SEEDS_PER_STEP as usize);
     let batches = kinds.flat_map(|it| [it.clone(), it]).zip(firsts);
     steps.extend(batches.map(|((kind, profile), first)| {
-        format!("sim{kind} --seeds={SEEDS_PER_STEP} --first={first}{profile} --unrecorded")
+        format!("sim{kind} --seeds={SEEDS_PER_STEP} --first={first}{profile}")
     }));
     steps.extend(CHAOS.map(|(nemesis, minutes)| {
         format!("prove chaos --nemesis={nemesis} --minutes={minutes} --seed={FIRST_SEED}")
@@ -169,6 +170,37 @@ fn steps() -> Vec<String> {
         "prove everything --steady --minutes=120 --seed={FIRST_SEED}"
     ));
     steps
+}
+
+/// The tested commit, with a `+` if there are uncommitted changes.
+fn commit() -> CommandResult<String> {
+    let head = shell::output_of(shell::command("git").args(["rev-parse", "--short=12", "HEAD"]))?;
+    let changed = shell::output_of(shell::command("git").args([
+        "status",
+        "--porcelain",
+        "--",
+        ".",
+        &format!(":!{FILE}"),
+    ]))?;
+    let mark = if changed.trim().is_empty() { "" } else { "+" };
+    Ok(format!("{}{mark}", head.trim()))
+}
+
+fn verdict(is_good: bool) -> &'static str {
+    if is_good { "good" } else { "bad" }
+}
+
+/// The name of the file is relative to the root.
+fn append_line(file: &str, line: &str) -> CommandResult {
+    let path = shell::root().join(file);
+    OpenOptions::new()
+        .append(true)
+        .create(true)
+        .open(path)
+        .and_then(|mut file| file.write_all(line.as_bytes()))
+        .map_err(|error| format!("cannot write {file}: {error}"))?;
+    print!("recorded in {file}: {line}");
+    Ok(())
 }
 
 #[cfg(test)]

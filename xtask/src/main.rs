@@ -21,7 +21,6 @@ mod fix;
 mod link_order;
 mod prove;
 mod releases;
-mod results;
 mod shared_build;
 mod shell;
 mod sim;

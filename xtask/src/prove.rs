@@ -2,7 +2,7 @@
 //!
 //! This file has only the command lines; the tests are the suites `crash`, `chaos` and
 //! `frameworks` and the program `long-tests` of `ottla-tests`, the random runs of the coordinator, and the fuzz
-//! targets. Each run, good or bad, adds a line to [`results`](crate::results).
+//! targets.
 
 mod arguments;
 
@@ -14,8 +14,8 @@ pub(crate) use arguments::{FUZZ_TARGETS, ProveArgs};
 
 use crate::docker::{BuildProfile, build_static, build_with_fail_points};
 use crate::releases::{self, LATEST_RELEASE};
-use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
+use crate::sim::new_seed;
 
 /// Selects the suites. With `--workspace`, they reuse the build of `cargo test`.
 const SUITES: [&str; 3] = ["--workspace", "--test", "suites"];
@@ -23,17 +23,15 @@ const SUITES: [&str; 3] = ["--workspace", "--test", "suites"];
 const NEMESES_WITH_FAIL_POINTS: [&str; 5] =
     ["power-cut", "slow-disk", "failing-disk", "clock", "mixed"];
 
-/// Builds what is needed for release, runs the test and records the result.
+/// Builds what is needed for release, and runs the test.
 pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
     match &arguments.test {
         LongTest::Crash { rounds, seed } => crash(
-            "crash",
             "crash::sigkill_loses",
             *rounds,
             seed.unwrap_or_else(new_seed),
         ),
         LongTest::Cluster { rounds, seed } => crash(
-            "cluster",
             "of_three_brokers_loses",
             *rounds,
             seed.unwrap_or_else(new_seed),
@@ -64,18 +62,14 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             seed,
             kinds,
         } => members(*minutes, seed.unwrap_or_else(new_seed), kinds),
-        LongTest::Migration { minutes } => run_watcher(
-            "migration",
-            ["churn", "migration"],
-            &[format!("--minutes={minutes}")],
-        ),
+        LongTest::Migration { minutes } => {
+            run_watcher(["churn", "migration"], &[format!("--minutes={minutes}")])
+        }
         LongTest::WordCount { minutes } => word_count(*minutes),
         LongTest::Queue { minutes, seed } => queue(*minutes, seed.unwrap_or_else(new_seed)),
-        LongTest::Redrive { letters } => run_watcher(
-            "redrive",
-            ["queues", "redrive"],
-            &[format!("--letters={letters}")],
-        ),
+        LongTest::Redrive { letters } => {
+            run_watcher(["queues", "redrive"], &[format!("--letters={letters}")])
+        }
         LongTest::Rolls { rolls } => run_rolls(*rolls),
         LongTest::Groups { steps, seed } => groups(*steps, seed.unwrap_or_else(new_seed)),
         LongTest::Fuzz { minutes, targets } => {
@@ -89,7 +83,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
     }
 }
 
-fn crash(test: &str, tests: &str, rounds: u32, seed: u64) -> CommandResult {
+fn crash(tests: &str, rounds: u32, seed: u64) -> CommandResult {
     build_for_release()?;
     let mut command = shell::cargo();
     command
@@ -99,9 +93,7 @@ fn crash(test: &str, tests: &str, rounds: u32, seed: u64) -> CommandResult {
         .env("OTTLA_CRASH_ROUNDS", rounds.to_string())
         .env("OTTLA_CRASH_JAVA", "1")
         .env("OTTLA_CRASH_SEED", seed.to_string());
-    run_and_record(test, &format!("rounds={rounds} seed={seed}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
@@ -115,8 +107,7 @@ fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
         .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_NEMESIS", nemesis)
         .env("OTTLA_CHAOS_SEED", seed.to_string());
-    let what = format!("nemesis={nemesis} minutes={minutes} seed={seed}");
-    run_and_record("chaos", &what, || shell::run(&mut command))
+    shell::run(&mut command)
 }
 
 fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {
@@ -127,15 +118,11 @@ fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {
         .args(["--bin", "long-tests", "--", "bulk", generator])
         .arg(format!("--gib={}", bulk.gib))
         .args(&bulk.more);
-    let what = format!("gib={} {}", bulk.gib, bulk.more.join(" "));
-    run_and_record(&format!("bulk-{generator}"), what.trim(), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn churn(minutes: u64, seed: u64) -> CommandResult {
     run_watcher(
-        "churn",
         ["churn", "crowd"],
         &[format!("--minutes={minutes}"), format!("--seed={seed}")],
     )
@@ -143,16 +130,16 @@ fn churn(minutes: u64, seed: u64) -> CommandResult {
 
 fn members(minutes: u64, seed: u64, kinds: &[String]) -> CommandResult {
     let options = [format!("--minutes={minutes}"), format!("--seed={seed}")];
-    run_watcher("members", ["churn", "members"], &[&options, kinds].concat())
+    run_watcher(["churn", "members"], &[&options, kinds].concat())
 }
 
 fn queue(minutes: u64, seed: u64) -> CommandResult {
     let options = [format!("--minutes={minutes}"), format!("--seed={seed}")];
-    run_watcher("queue", ["queues", "workers"], &options)
+    run_watcher(["queues", "workers"], &options)
 }
 
 /// The program only starts and watches processes, so it needs no optimised build.
-fn run_watcher(test: &str, subcommand: [&str; 2], options: &[String]) -> CommandResult {
+fn run_watcher(subcommand: [&str; 2], options: &[String]) -> CommandResult {
     let broker = shell::broker_under_test()?;
     let program = ["--package", "ottla-tests", "--bin", "long-tests"];
     shell::run(shell::cargo().arg("build").args(program))?;
@@ -164,16 +151,13 @@ fn run_watcher(test: &str, subcommand: [&str; 2], options: &[String]) -> Command
         .args(subcommand)
         .args(options)
         .env("OTTLA_BIN", broker);
-    let what = options.join(" ").replace("--", "");
-    run_and_record(test, &what, || shell::run(&mut command))
+    shell::run(&mut command)
 }
 
 fn word_count(minutes: u32) -> CommandResult {
     let mut command = cases_of_suites(&["frameworks::streams_protocol"])?;
     command.env("OTTLA_STREAMS_SECONDS", (minutes * 60).to_string());
-    run_and_record("word-count", &format!("minutes={minutes}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn everything(minutes: u64, seed: u64, is_steady: bool, is_confined: bool) -> CommandResult {
@@ -188,23 +172,15 @@ fn everything(minutes: u64, seed: u64, is_steady: bool, is_confined: bool) -> Co
         let released = releases::program_of(LATEST_RELEASE)?;
         command.arg("--released").arg(released);
     }
-    let what = format!(
-        "minutes={minutes} seed={seed}{}{}",
-        if is_steady { " steady" } else { "" },
-        if is_confined { " confined" } else { "" }
-    );
-    run_and_record("everything", &what, || shell::run(&mut command))
+    shell::run(&mut command)
 }
 
 fn lifecycle(sequences: u64, first_seed: u64) -> CommandResult {
     let mut command = cases_of_suites(&["lifecycle::state_survives_a_random_sequence"])?;
-    let what = format!("sequences={sequences} seed={first_seed}");
-    run_and_record("lifecycle", &what, || {
-        (0..sequences).try_for_each(|number| {
-            let seed = first_seed.wrapping_add(number);
-            println!("sequence {} of {sequences}, with seed {seed}", number + 1);
-            shell::run(command.env("LIFECYCLE_SEED", seed.to_string()))
-        })
+    (0..sequences).try_for_each(|number| {
+        let seed = first_seed.wrapping_add(number);
+        println!("sequence {} of {sequences}, with seed {seed}", number + 1);
+        shell::run(command.env("LIFECYCLE_SEED", seed.to_string()))
     })
 }
 
@@ -223,22 +199,18 @@ fn kubernetes() -> CommandResult {
         .arg(shell::target_directory()?.join("debug/long-tests"))
         .args(["kubernetes", "--released-chart"])
         .arg(source);
-    run_and_record("kubernetes", &format!("from={LATEST_RELEASE}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
-    let (test, case) = if rolls_back {
-        ("rollback", "rolled_back_to_a_release")
+    let case = if rolls_back {
+        "rolled_back_to_a_release"
     } else {
-        ("upgrade", "released_and_new")
+        "released_and_new"
     };
     let mut command = cases_of_suites(&[case, "--nocapture"])?;
     command.env("OTTLA_RELEASED_BIN", releases::program_of(release)?);
-    run_and_record(test, &format!("release={release}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 /// The optimizer and static linking can cause faults that no other build has.
@@ -253,15 +225,12 @@ fn shipped(filter: Option<&str>) -> CommandResult {
         }
         None => build_static(BuildProfile::Release)?,
     };
-    // With rdkafka, a library of the program has other features, so one command for both would build the program again.
     let quick = ["--test", "program"];
     let suites = [&SUITES[..], &["--features", "ottla-tests/rdkafka"]].concat();
     let mut quick = cases_of(&quick, &program, filter.as_slice())?;
     let mut suites = cases_of(&suites, &program, filter.as_slice())?;
-    run_and_record("shipped", filter.unwrap_or("all"), || {
-        let quick = shell::run(&mut quick);
-        shell::run(&mut suites).and(quick)
-    })
+    let quick = shell::run(&mut quick);
+    shell::run(&mut suites).and(quick)
 }
 
 fn differential() -> CommandResult {
@@ -269,7 +238,7 @@ fn differential() -> CommandResult {
         .into_iter()
         .try_for_each(|suite| {
             let mut command = cases_of_suites(&[&format!("{suite}::")])?;
-            run_and_record(suite, "all", || shell::run(&mut command))
+            shell::run(&mut command)
         })
 }
 
@@ -299,9 +268,7 @@ fn run_rolls(rolls: u32) -> CommandResult {
         .args(["run", "--release", "--package", "ottla-tests"])
         .args(["--bin", "long-tests", "--", "rolls"])
         .arg(format!("--rolls={rolls}"));
-    run_and_record("rolls", &format!("rolls={rolls}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn groups(steps: u64, seed: u64) -> CommandResult {
@@ -312,9 +279,7 @@ fn groups(steps: u64, seed: u64) -> CommandResult {
         .arg("random_runs::invariants_hold_in_runs_of_consecutive_seeds")
         .env("OTTLA_GROUPS_STEPS", steps.to_string())
         .env("OTTLA_GROUPS_SEED", seed.to_string());
-    run_and_record("groups", &format!("steps={steps} seed={seed}"), || {
-        shell::run(&mut command)
-    })
+    shell::run(&mut command)
 }
 
 fn fuzz(target: &str, minutes: u64) -> CommandResult {
@@ -342,8 +307,7 @@ fn fuzz(target: &str, minutes: u64) -> CommandResult {
         ])
         .env_remove("RUSTUP_TOOLCHAIN")
         .env_remove("CARGO");
-    let what = format!("target={target} minutes={minutes}");
-    run_and_record("fuzz", &what, || shell::run(&mut command))
+    shell::run(&mut command)
 }
 
 /// Builds first, so that the recorded minutes are those of the test.

@@ -10,10 +10,10 @@ mod seeds;
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 
-use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
 
 /// The flags for the simulated I/O, and for seeding tokio's own random choices.
@@ -91,9 +91,6 @@ pub(crate) struct SimArgs {
     /// Build like a release, without debug assertions: takes longer to build, and runs quicker
     #[arg(long)]
     release: bool,
-    /// Do not add a line to tests/results.tsv
-    #[arg(long)]
-    unrecorded: bool,
 }
 
 /// Builds the simulator and runs it.
@@ -108,30 +105,22 @@ pub(crate) fn run(arguments: &SimArgs) -> CommandResult {
         command.args(simulator_options(arguments));
         return shell::run(command.arg(&arguments.show));
     }
-    let first = arguments.first.unwrap_or_else(new_seed);
+    let first = || arguments.first.unwrap_or_else(new_seed);
     let seeds = arguments.seeds;
     let options = simulator_options(arguments);
-    let runs = || match &arguments.planted {
-        Some(planted) => planted::find(&program, planted, first, seeds, &options),
+    match &arguments.planted {
+        Some(planted) => planted::find(&program, planted, first(), seeds, &options),
         None if arguments.pinned => seeds::run_all(&program, &pinned::runs(&options)?),
-        None => seeds::run_all(&program, &seeds::consecutive(first, seeds, &options)),
-    };
-    let workload = arguments.workload.as_ref();
-    let workload = workload.map(|it| format!("{it} ")).unwrap_or_default();
-    let mut what = match &arguments.planted {
-        Some(planted) => format!("{workload}planted={planted} seeds={seeds} first={first}"),
-        None if arguments.pinned => "pinned".to_owned(),
-        None if arguments.bank => format!("bank seeds={seeds} first={first}"),
-        None => format!("{workload}seeds={seeds} first={first}"),
-    };
-    if arguments.release {
-        what.push_str(" release");
+        None => seeds::run_all(&program, &seeds::consecutive(first(), seeds, &options)),
     }
-    if arguments.unrecorded {
-        runs()
-    } else {
-        run_and_record("sim", &what, runs)
-    }
+}
+
+/// A seed that was most likely never used before. It is printed, so that the run can be repeated.
+pub(crate) fn new_seed() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    let seed = now.map_or(0, |since| since.as_secs());
+    println!("new seed: {seed}");
+    seed
 }
 
 /// The options for the simulator.
