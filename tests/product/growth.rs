@@ -346,18 +346,20 @@ fn copies() {
         "topic describe t",
         "growth: blocked, because the topic is a mirror",
     );
-    east.run("topic clone t clone");
-    east.tool("backup --data").arg(&backup).succeed();
+    east.tool("backup --timeout 0s --accept-loss")
+        .arg(&backup)
+        .succeed();
     east.tool("restore --topic t --as restored")
         .arg(&backup)
         .succeed();
-    for topic in ["clone", "restored"] {
-        east.wait_for(&format!("topic describe {topic}"), "growth: steady");
-        assert_eq!(east.values(topic).len(), in_parent, "{topic}");
-    }
+    east.wait_for("topic describe restored", "growth: steady");
+    assert_eq!(east.values("restored").len(), in_parent);
 
     member.commit(in_parent as i64);
     east.wait_for("topic describe t", "growth: steady");
+    east.run("topic clone t clone");
+    east.wait_for("topic describe clone", "growth: steady");
+    expect_numbers(&east.0, "clone", 0..60);
     west.expect_records_of(&east, "t");
     expect_numbers(&west.0, "t", 0..60);
     west.run("link failover dr --yes");

@@ -342,7 +342,7 @@ impl Pair {
         let site = &self.primary.site;
         site.wait_for("job describe owned", stopped);
         assert_eq!(site.values("owned.out"), ["11"]);
-        site.run("function update owned --jq (.)");
+        site.run("job transfer owned");
         eventually("the job continues", || {
             site.values("owned.out") == ["11", "22"]
         });

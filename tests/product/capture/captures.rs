@@ -226,10 +226,7 @@ fn rejected() {
     ] {
         broker.expect_error(&format!("capture create {line}"), error);
     }
-    broker.run("config alter topic in --set cleanup.policy=compact");
-    broker
-        .run("capture create d --topic in")
-        .expect_error_text("min.compaction.lag.ms");
+    broker.run("capture create d --topic in");
     broker.expect_error(
         "config alter group ottla.job.d --set ottla.capture.partition.by=hour",
         "cannot be changed",

@@ -78,8 +78,8 @@ fn other_readers(broker: &BrokerProcess) {
             "group bystander also reads",
         ),
         (
-            "copied",
-            "function create copier --topic copied --to charges --jq empty",
+            "job-source",
+            "function create copier --topic job-source --to charges --jq empty",
             "job copier also reads",
         ),
         (

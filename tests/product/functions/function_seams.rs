@@ -115,10 +115,14 @@ fn permissions() {
         .expect_error_text("READ permission on topic in");
     bob("function update f --jq .")
         .fail()
+        .expect_error_text("the job belongs to User:ann");
+    bob("job transfer f")
+        .fail()
         .expect_error_text("User:bob does not have the READ permission");
     admin("acl create --deny User:ann --topic out --operation write");
     wait_for("User:ann does not have the WRITE permission on topic out");
     admin("function update f --jq .");
+    admin("job transfer f");
     admin("consume out -f earliest -n 1").expect_text("confidential");
 }
 

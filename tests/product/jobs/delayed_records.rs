@@ -466,6 +466,6 @@ fn permissions(like: &BrokerProcess) {
         "the user User:ann has been deleted",
     );
     admin("consume now -f earliest -e").expect_lines(&["first"]);
-    admin(configure);
+    admin("job transfer forward.later");
     wait_for("consume now -f earliest -e", "first\nsecond\n");
 }

@@ -4,7 +4,8 @@ use clap::{Args, ValueEnum};
 use ottla_client::Client;
 use ottla_client::admin::{Job, JobDescription};
 use ottla_iceberg::view::{SqlDialect, StateView};
-use ottla_protocol::extensions::job_definition::CAPTURE_RETENTION;
+use ottla_metadata::config::is_true;
+use ottla_protocol::extensions::job_definition::{CAPTURE_CATALOG, CAPTURE_RETENTION};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::PAUSED;
 use tokio::time::{Instant, sleep};
@@ -76,7 +77,7 @@ impl ViewCaptureArgs {
             Engine::Duckdb => SqlDialect::DuckDb,
             Engine::Spark => SqlDialect::Spark,
         };
-        if self.table.is_none() && scan.ends_with(".metadata.json')") {
+        if self.table.is_none() && is_true(job.configs.get(CAPTURE_CATALOG)) {
             return Err(CommandError::Usage(format!(
                 "the table of {name} is in an outside catalog, so a view of its location would never show a newer row: add \
                  --table with the name that the engine uses for it, such as CATALOG.NAMESPACE.{name}"
