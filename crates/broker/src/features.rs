@@ -4,8 +4,8 @@
 
 pub(crate) use ottla_broker_state::share::SHARE_VERSION;
 
-/// The features of the consumer protocol (KIP-848) and of the streams protocol (KIP-1071). Older brokers skip the
-/// records of these groups, so a cluster that had such brokers has them off until an operator finalizes them.
+/// The features of the consumer protocol (KIP-848) and of the streams protocol (KIP-1071). A cluster that
+/// was created without them has them off until an operator finalizes them.
 pub(crate) const GROUP_VERSION: &str = "group.version";
 pub(crate) const STREAMS_VERSION: &str = "streams.version";
 

@@ -142,7 +142,7 @@ fn default(key: &str, value: &str) -> RawSetting {
     }
 }
 
-/// Whether the setting was written for Ottla, and so for the two defaults that the image has always had.
+/// Whether the setting was written for Ottla, and not for one of Kafka's images.
 fn is_ottlas_own(setting: &RawSetting) -> bool {
     match &setting.source {
         SettingSource::Flag { .. } => true,
@@ -168,16 +168,9 @@ fn listener_defaults(given: &[RawSetting]) -> Vec<RawSetting> {
             entries.map(|(name, at)| (name.unwrap_or_else(|| "PLAINTEXT".to_owned()), at.port));
         named.collect::<Vec<_>>()
     };
-    let is_plaintext = |entry: &(String, u16)| entry.0 == "PLAINTEXT";
     match (find(LISTENERS), find(ADVERTISED)) {
         (None, None) => vec![listeners, advertised],
-        (Some(set), None) if is_ottlas_own(set) && entries(set).iter().any(is_plaintext) => {
-            vec![advertised]
-        }
         (Some(_), _) => Vec::new(),
-        (None, Some(set)) if is_ottlas_own(set) && entries(set).iter().all(is_plaintext) => {
-            vec![listeners]
-        }
         (None, Some(set)) => {
             let derived = entries(set)
                 .into_iter()

@@ -269,9 +269,10 @@ impl StateMachine for MetadataStateMachine {
                     count
                 }))
             }
-            MetadataInput::ReportLostReplicas(lost) => MetadataReply::ReportLostReplicas(
-                lost.decide(image).map(|records| out.extend(records)),
-            ),
+            MetadataInput::ReportLostReplicas(lost) => {
+                out.extend(lost.decide(image));
+                MetadataReply::ReportLostReplicas(Ok(()))
+            }
             MetadataInput::SetWitnesses(witnesses) => {
                 out.extend(witnesses.decide(image));
                 MetadataReply::SetWitnesses
@@ -282,9 +283,10 @@ impl StateMachine for MetadataStateMachine {
                     block
                 }))
             }
-            MetadataInput::CreateClusterSecret(create) => MetadataReply::CreateClusterSecret(
-                create.decide(image).map(|record| out.extend(record)),
-            ),
+            MetadataInput::CreateClusterSecret(create) => {
+                out.extend(create.decide(image));
+                MetadataReply::CreateClusterSecret(Ok(()))
+            }
             MetadataInput::AlterScramUsers(users) => {
                 let (records, outcomes) = users.decide(image, |records| out.fits(records));
                 out.extend(records);

@@ -143,11 +143,7 @@ fn any_input(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
 
 fn any_recovery(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
     let node = any_broker(random);
-    let can_revoke = image.broker_below(record::RECOVERY_LEVEL).is_none();
-    if let Some(lost) = image
-        .broker(node)
-        .filter(|_| can_revoke && random.once_in(8))
-    {
+    if let Some(lost) = image.broker(node).filter(|_| random.once_in(8)) {
         return MetadataInput::RevokeDirectories(RevokeDirectories {
             directories: lost.directories.clone(),
             skips_ids: random.once_in(2),
@@ -256,11 +252,7 @@ fn any_registration(random: &mut TestRandom, image: &MetadataImage) -> RegisterB
     generations.propose(7);
     RegisterBroker {
         start_count: 1,
-        record_level: if random.once_in(4) {
-            *random.pick(&[0, 1])
-        } else {
-            record::RECORD_LEVEL
-        },
+        record_level: record::RECORD_LEVEL,
         is_statically_cordoned: false,
         other_log_dirs: 0,
         replicas_max: 0,
@@ -465,10 +457,6 @@ fn check_invariants(image: &MetadataImage) {
     }
     assert_eq!(groups.len(), image.partition_count());
     assert!(image.partition_count() <= PARTITIONS_TOTAL_MAX);
-    assert!(
-        image.broker_below(image.record_level()).is_none(),
-        "a broker cannot read the log"
-    );
     assert!(image.cluster_secret().is_some() || image.scram_users().count() == 0);
     assert!(image.cluster_secret().is_some() || image.acls().count() == 0);
     assert!(image.acls().all(|(id, acl)| image.acl_id(acl) == Some(id)));

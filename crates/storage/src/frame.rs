@@ -201,10 +201,6 @@ impl Frame {
             .then(|| decode_raft_only(&self.header, &self.payload))
     }
 
-    pub(crate) fn is_gap(&self) -> bool {
-        self.is_raft_only() && self.payload.starts_with(&[VERSION, GAP])
-    }
-
     /// Whether the frame's leader epoch is valid after a frame of epoch `last`. After no frame any
     /// epoch is valid, unless the frame contradicts its own header.
     pub(crate) fn may_follow(&self, last: Option<LeaderEpoch>) -> bool {

@@ -3,7 +3,7 @@
 {{- $name := include "ottla.name" . }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.secretName) }}
 {{- $findsRack := include "ottla.findsRack" . }}
-{{- $wait := ternary .Values.shutdownWaitSeconds 300 (hasKey .Values "shutdownWaitSeconds") | int -}}
+{{- $wait := .Values.shutdownWaitSeconds | int -}}
 metadata:
   labels: {{ merge (include "ottla.selector" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
   annotations: {{ merge dict (.Values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "ottla") | toJson }}

@@ -111,7 +111,7 @@
 {{- fail (printf "nameOverride or fullnameOverride would rename %s to %s, and the brokers would start with new, empty volumes. Set fullnameOverride to %s." .metadata.name $name .metadata.name) }}
 {{- end }}
 {{- end }}
-{{- if and $sets (ne (toString .Values.checkSettings) "false") }}
+{{- if and $sets .Values.checkSettings }}
 {{- $secrets := list (list "peerSecretName" .Values.peerSecretName "secret") }}
 {{- $secrets = append $secrets (list "tls.secretName" .Values.tls.secretName "tls.crt" "tls.key") }}
 {{- if and .Values.tls.caKey (or .Release.IsInstall .Values.auth.userSecretNames) }}

@@ -1,6 +1,6 @@
 {{/*
 Names, and the parts that several objects share. With --reuse-values, Helm takes the defaults from the chart of the last
-release, so a value that the chart 0.2.0 does not have can be missing.
+release, so a value that is new since then can be missing.
 */}}
 
 {{/* The name leaves room for the suffixes of pods, Services and the label controller-revision-hash. */}}

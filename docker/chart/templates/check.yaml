@@ -1,5 +1,5 @@
 {{- /* Helm and Argo CD run these hooks before they change anything else. For `kubectl apply`, they are ordinary objects. */}}
-{{- if ne (toString .Values.checkSettings) "false" }}
+{{- if .Values.checkSettings }}
 {{- $name := printf "%s-check" (include "ottla.name" .) }}
 {{- $files := dict "server.properties" (include "ottla.properties" (list . 0)) "initial.toml" .Values.initialDefinitions }}
 {{- $pod := include "ottla.checkPod" . }}

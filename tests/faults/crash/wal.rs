@@ -91,16 +91,15 @@ fn remove_wal(broker: &BrokerProcess) {
     }
 }
 
-fn format_of(broker: &BrokerProcess) -> String {
+fn records_a_wal(broker: &BrokerProcess) -> bool {
     let text = fs::read_to_string(broker.data_directory().join("meta.properties"));
     let text = text.expect("the directory has an identity");
-    let format = text.lines().find_map(|it| it.strip_prefix("ottla.format="));
-    format.expect("it has a format").to_owned()
+    text.contains("ottla.format.without.wal=")
 }
 
 fn a_killed_broker_replays_its_write_ahead_log() {
     let mut broker = killed_broker();
-    assert_eq!(format_of(&broker), "7");
+    assert!(records_a_wal(&broker));
     let mut dump = Command::new(ottla_tests::broker::ottla_program().expect("it is built"));
     dump.args(["dump", "--records"])
         .arg(broker.partition_directory(TOPIC, 2));
@@ -115,7 +114,7 @@ fn a_killed_broker_replays_its_write_ahead_log() {
     let counts = block_on(async { record_counts(&connect(&broker).await).await });
     assert_eq!(counts, [RECORDS_EACH; 3]);
     broker.terminate().expect("it shuts down");
-    assert_eq!(format_of(&broker), "1");
+    assert!(!records_a_wal(&broker));
     assert!(!broker.data_directory().join("wal.0").exists());
 }
 

@@ -83,7 +83,7 @@ def time_filter(lab: Lab) -> None:
 def released_table(lab: Lab) -> None:
     """Continues a table of the program that OTTLA_RELEASED_BIN names, during a rolling upgrade."""
     if "OTTLA_RELEASED_BIN" not in os.environ:
-        raise CannotRun("set OTTLA_RELEASED_BIN to the program of release 0.2.0")
+        raise CannotRun("set OTTLA_RELEASED_BIN to the program of the latest release")
     current, lab.program = lab.program, os.environ["OTTLA_RELEASED_BIN"]
     site = filled(lab, 3)
     columns, lab.program = site.table("c").schema(), current

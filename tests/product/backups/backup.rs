@@ -269,10 +269,6 @@ fn gaps(shared: &BrokerProcess) {
     let keeping = &own_broker(BrokerKind::Ottla);
     let restored = ottla_line(keeping, "restore --json").arg(&file).succeed();
     assert_eq!(json_lines(&restored)[0]["renumbered_partitions"], json!([]));
-    // An older release could not read the gaps, so it must not open the directory.
-    let identity = std::fs::read_to_string(keeping.data_directory().join("meta.properties"))
-        .expect("the directory has an identity");
-    assert!(identity.contains("ottla.format=9"), "{identity}");
     let [old, new] = [source, keeping].map(|it| Site(it.bootstrap()));
     assert_eq!(new.records("gaps"), old.records("gaps"));
     assert_eq!(

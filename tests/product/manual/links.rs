@@ -4,9 +4,6 @@ use std::path::Path;
 
 use ottla_tests::{Suite, folders, standalone_cases};
 
-/// The index itself, and the page that forwards the links of released alert rules.
-const UNLISTED: [&str; 2] = ["README.md", "alerts.md"];
-
 pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         every_link_leads_to_a_file_and_a_heading,
@@ -34,7 +31,7 @@ fn the_index_links_to_every_page() {
         .iter()
         .filter_map(|page| page.name.strip_prefix("docs/"));
     let missing: Vec<&str> = names
-        .filter(|name| !UNLISTED.contains(name) && !linked.contains(name))
+        .filter(|name| *name != "README.md" && !linked.contains(name))
         .collect();
     assert!(missing.is_empty(), "docs/README.md lacks {missing:?}");
 }

@@ -75,6 +75,11 @@ fn the_data_of_each_format_can_be_read_and_extended() {
             }
             broker.restart().expect("the broker starts again");
         }
+        for directory in place::log_dirs(directory.path()) {
+            let meta = std::fs::read_to_string(directory.join("meta.properties"));
+            let meta = meta.expect("each log directory has it");
+            assert!(meta.contains("ottla.format=10\n"), "{meta}");
+        }
         let log = broker.log();
         let error_line = log.lines().find(|line| line.contains("ERROR"));
         assert_eq!(error_line, None, "{}", archive.display());

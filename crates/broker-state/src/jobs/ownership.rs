@@ -8,9 +8,7 @@
 
 use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets};
 use ottla_metadata::image::{Configs, ResourceType};
-use ottla_metadata::operations::{
-    ConfigAlteration, KeyChange, MetadataError, check_brokers_run_functions, check_brokers_run_jobs,
-};
+use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
@@ -60,28 +58,20 @@ impl JobClient<'_> {
     /// Checks a change of the `current` configs, and adds the job's user to it. Returns the next configs.
     ///
     /// # Errors
-    /// The client may not make this change, or a broker is too old for the job.
+    /// The client may not make this change.
     pub fn settle(
         &self,
         resource: JobResource<'_>,
         current: &Configs,
         change: &mut ConfigAlteration,
     ) -> Result<Configs, MetadataError> {
-        let (named, image) = (named_user(change)?, self.broker.metadata_cache.current());
+        let named = named_user(change)?;
         let mut next = change.applied_to(current, resource.kind())?;
         // The controller rejects the configs of a job in any other group.
         if named.is_none()
             && matches!(resource, JobResource::Group(id) if !id.starts_with(ID_PREFIX))
         {
             return Ok(next);
-        }
-        // An older controller would only report an unknown config.
-        match resource {
-            JobResource::Topic(_) => check_brokers_run_jobs(&image, &next)?,
-            JobResource::Group(_) if job_source(&next).is_some() => {
-                check_brokers_run_functions(&image)?
-            }
-            JobResource::Group(_) => {}
         }
         let user = match named {
             Some(text) => Some(self.transfer(&text, resource.topics(&next))?.encode()),

@@ -11,7 +11,6 @@ use ottla_config::BalanceSettings;
 use ottla_metadata::balance::{BalanceInput, PartitionLoad, plan_balance};
 use ottla_metadata::image::{BalanceMove, MetadataImage};
 use ottla_metadata::operations::{AlterReassignments, TargetReplicas};
-use ottla_metadata::record::PLACEMENT_LEVEL;
 use ottla_platform::clock::Clock;
 use ottla_protocol::NodeId;
 use ottla_replication::Partition;
@@ -62,9 +61,7 @@ impl Balancer {
         loop {
             sleep(STEP_INTERVAL.min(self.settings().interval)).await;
             let (image, settings) = (self.metadata_cache.current(), self.settings());
-            let is_possible =
-                image.brokers().count() > 1 && image.broker_below(PLACEMENT_LEVEL).is_none();
-            if !self.partition.is_leader() || !is_possible {
+            if !self.partition.is_leader() || image.brokers().count() < 2 {
                 last = None;
                 continue;
             }

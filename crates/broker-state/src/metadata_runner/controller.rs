@@ -12,7 +12,7 @@ use ottla_metadata::operations::{
     AlterReassignments, CreateClusterSecret, DeleteExpiredTokens, FenceBroker, ReplaceLogDirectory,
     SetWitnesses, replicas_in_lost_directories,
 };
-use ottla_metadata::record::{ClusterSecret, SECURITY_LEVEL, VoterPolicy};
+use ottla_metadata::record::{ClusterSecret, VoterPolicy};
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset};
@@ -218,15 +218,12 @@ impl Controller {
     }
 }
 
-/// Whether the cluster has no secret, but listeners that use it, and only brokers that can read it.
-/// Other clusters do without, so that they can go back to an older version.
+/// Whether the cluster has no secret, but listeners that use it.
 fn needs_secret(image: &MetadataImage) -> bool {
     let endpoints = image.brokers().flat_map(|broker| &broker.endpoints);
     let mut protocols =
         endpoints.filter_map(|endpoint| SecurityProtocol::from_code(endpoint.security_protocol));
-    image.cluster_secret().is_none()
-        && protocols.any(SecurityProtocol::uses_sasl)
-        && image.broker_below(SECURITY_LEVEL).is_none()
+    image.cluster_secret().is_none() && protocols.any(SecurityProtocol::uses_sasl)
 }
 
 /// A broker with its log directory.

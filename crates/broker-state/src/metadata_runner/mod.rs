@@ -8,7 +8,6 @@
 //! - [`growth_controller`]: doubling the partitions of topics;
 //! - [`quorum`]: state of the metadata quorum, as its leader sees it;
 //! - [`reassignment_tracker`]: completion of reassignments, as the partitions' leaders see it;
-//! - [`record_level`]: completion of this broker's registration after an upgrade;
 //! - [`records`]: encoding of the metadata's records;
 //! - [`snapshotter`]: taking snapshots and shortening the log; [`stored_snapshots`]: reading them;
 //! - [`known_brokers`]: which brokers to connect to, and where; [`peer_discovery`]: keeps the connections so;
@@ -26,7 +25,6 @@ mod peer_discovery;
 mod publisher;
 mod quorum;
 mod reassignment_tracker;
-mod record_level;
 mod records;
 mod recovery_requests;
 #[cfg(test)]
@@ -45,7 +43,6 @@ pub use peer_discovery::{BootstrapState, DiscoveryOptions, PeerDiscovery};
 pub use publisher::{MetadataPublisher, ReplicaPlanner};
 pub use quorum::{QuorumReplicaState, QuorumState, QuorumTracker};
 pub use reassignment_tracker::ReassignmentTracker;
-pub use record_level::RecordLevelUpdate;
 pub use snapshotter::Snapshotter;
 
 /// The metadata's Raft group; those of partitions have higher ids.

@@ -9,16 +9,12 @@ use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
-use ottla_metadata::record::{
-    JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, SHORTENING_LEVEL, TIERING_LEVEL,
-};
 use ottla_platform::seed::HashSet;
-use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
 use ottla_replication::ThrottleRates;
 use ottla_replication::cluster::Cluster;
 use ottla_statemachine::Offset;
-use ottla_storage::{DirectoryMeta, LogDirSet};
+use ottla_storage::LogDirSet;
 use tokio::sync::Mutex;
 
 use crate::dynamic_config::DynamicConfig;
@@ -130,30 +126,6 @@ impl MetadataPublisher {
             tracing::warn!(target: LOGGER, reason = violation.message, "A topic breaks a rule, which is not enforced because its mode is log");
         }
     }
-
-    /// Has older programs reject the log directory: its metadata log has records that they do not
-    /// know. Where a crash prevents this, they stop when they read such a record.
-    async fn raise_directory_format(&self, record_level: i16) {
-        let directories = self.directories.clone();
-        let raising = move || match record_level {
-            SHORTENING_LEVEL.. => directories.raise_format(DirectoryMeta::WITH_SHORTENED_METADATA),
-            LINKS_LEVEL..SHORTENING_LEVEL => directories.raise_format(DirectoryMeta::WITH_LINKS),
-            JOBS_LEVEL => directories.raise_format(DirectoryMeta::WITH_JOBS),
-            RECOVERY_LEVEL => directories.raise_format(DirectoryMeta::WITH_RECOVERY),
-            TIERING_LEVEL => directories.raise_format(DirectoryMeta::WITH_TIERING),
-            _ => directories
-                .first()
-                .raise_format(DirectoryMeta::WITH_SCRAM_USERS),
-        };
-        if let Ok(Err(error)) = blocking(raising).await {
-            tracing::error!(
-                target: LOGGER, %error,
-                "Could not upgrade the format version of the log directory; check the disk. Without this \
-                 upgrade, an older version of Ottla could open the directory even though it cannot read the \
-                 data"
-            );
-        }
-    }
 }
 
 impl StateObserver<MetadataStateMachine> for MetadataPublisher {
@@ -167,9 +139,6 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
     async fn on_commit(&self, image: MetadataImage, end: Offset) {
         let next = Arc::new(image);
         let before = self.metadata_cache.current();
-        if next.record_level() > before.record_level() {
-            self.raise_directory_format(next.record_level()).await;
-        }
         let delta = MetadataDelta::between(&before, &next);
         if changes_defaults(&delta, self.planner.node.id) {
             self.defaults.apply(&next);

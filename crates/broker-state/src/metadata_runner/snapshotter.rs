@@ -9,9 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::{MetadataInput, MetadataReply, MetadataStateMachine};
-use ottla_metadata::operations::{
-    ImageAtOffset, MetadataError, SnapshotStep, check_brokers_read_snapshots,
-};
+use ottla_metadata::operations::{ImageAtOffset, MetadataError, SnapshotStep};
 use ottla_metadata::record::SnapshotRecord;
 use ottla_metadata::snapshot::{
     IncorrectSnapshot, LogGrowth, RetainedSnapshot, SnapshotSettings, snapshot_records,
@@ -79,12 +77,13 @@ impl Snapshotter {
 
     async fn run_loop(self) {
         let mut times = SnapshotTimes::new();
-        let (mut paused_until, mut has_old_broker) = (Instant::now(), false);
+        let mut paused_until = Instant::now();
         loop {
             sleep(PASS_INTERVAL).await;
             if let Some(epoch) = self.partition.leading_epoch()
                 && paused_until <= Instant::now()
-                && self.is_supported(&mut has_old_broker)
+                && self.metadata_cache.current().brokers().next().is_some()
+                && (self.is_bootstrapped)()
                 && let Err(error) = self.lead(epoch, &mut times).await
                 && self.partition.leading_epoch() == Some(epoch)
             {
@@ -97,19 +96,6 @@ impl Snapshotter {
                 sleep(RETRY_PAUSE).await;
             }
         }
-    }
-
-    /// Whether all brokers are known to support snapshots. Logs an older broker, unless `has_old_broker` is already set.
-    fn is_supported(&self, has_old_broker: &mut bool) -> bool {
-        let image = self.metadata_cache.current();
-        let checked = check_brokers_read_snapshots(&image);
-        if let (false, Err(reason)) = (
-            std::mem::replace(has_old_broker, checked.is_err()),
-            &checked,
-        ) {
-            tracing::info!(%reason, "The metadata log keeps growing until all brokers are upgraded");
-        }
-        checked.is_ok() && image.brokers().next().is_some() && (self.is_bootstrapped)()
     }
 
     /// The controller's part of a pass.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ottla_metadata::record::RECOVERY_LEVEL;
 use ottla_protocol::generation::Generation;
 use ottla_storage::{LogDir, LogDirSet};
 use tokio::time::{sleep, timeout};
@@ -48,9 +47,6 @@ impl Recovery {
         Box::pin(async move {
             let directories = self.parts.groups.dirs();
             let mut written = entries_written(directories);
-            // An older controller does not record the generation.
-            let own = self.parts.metadata_cache.current().broker(self.me).cloned();
-            is_due |= own.is_none_or(|it| it.generation.is_none());
             loop {
                 while is_due && !self.advance().await {
                     sleep(RETRY_PAUSE).await;
@@ -74,9 +70,7 @@ impl Recovery {
         if image.brokers().nth(1).is_none() || image.broker(self.me).is_none() {
             return true;
         }
-        let controller = parts.peers.leader(METADATA_GROUP_ID);
-        let controller = controller.and_then(|leader| image.broker(leader.node));
-        if controller.is_none_or(|it| it.record_level < RECOVERY_LEVEL) {
+        if parts.peers.leader(METADATA_GROUP_ID).is_none() {
             return false;
         }
         let id = self.random.lock().next_u64();

@@ -13,9 +13,7 @@ use ottla_platform::clock::Clock;
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
 use ottla_replication::cluster::Cluster;
-use ottla_replication::transport::{
-    OperatorHandler, PeerConnectionError, PeerError, PeerRequestKind, ResponseFuture,
-};
+use ottla_replication::transport::{OperatorHandler, PeerError, PeerRequestKind, ResponseFuture};
 use ottla_replication::{Partition, RaftGroups, ReplicaSummary};
 use ottla_storage::{Log, PartitionIdentity};
 use parking_lot::Mutex;
@@ -131,9 +129,6 @@ impl Recovery {
         match response {
             Ok(json) => serde_json::from_slice(&json)
                 .unwrap_or_else(|_| Err(format!("broker {node} sent an invalid response"))),
-            Err(PeerConnectionError::Rejected(PeerError::Malformed)) => Err(format!(
-                "broker {node} is too old for this recovery: upgrade it to a newer Ottla version"
-            )),
             Err(error) => Err(format!("broker {node} does not respond ({error})")),
         }
     }

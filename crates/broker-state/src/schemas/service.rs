@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::operations::{AlterRegistry, RegistryChange, check_brokers_read_schemas};
+use ottla_metadata::operations::{AlterRegistry, RegistryChange};
 use ottla_metadata::registry::{RegistryState, StoredSchema};
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_platform::work::blocking;
@@ -103,10 +103,6 @@ impl BrokerContext {
     /// Waits until the image has all that any broker has registered so far; returns whether the controller has answered.
     /// Callers share a question that was asked after they came, so the controller gets one at a time.
     pub async fn catch_up_with_registry(&self) -> bool {
-        // An older controller would not understand the question, and nothing is registered under it.
-        if check_brokers_read_schemas(&self.metadata_cache.current()).is_err() {
-            return true;
-        }
         let begun_before = self.schemas.catch_ups.load(Ordering::SeqCst);
         let mut last = self.schemas.last_catch_up.lock().await;
         if last.0 > begun_before {

@@ -114,7 +114,7 @@ impl ShardNode {
                 cluster_id: "test".into(),
                 node: NodeId(id),
                 directory: directory(id),
-                incarnation: Uuid::new_v4(),
+                incarnation: BrokerIdentity::new_incarnation(Uuid::new_v4().into_bytes()),
             },
             security: Arc::default(),
             timing: ClusterTiming::default(),
@@ -176,7 +176,7 @@ impl ShardNode {
 pub(crate) fn registration(broker: i32) -> MetadataInput {
     MetadataInput::RegisterBroker(RegisterBroker {
         start_count: 1,
-        record_level: 0,
+        record_level: ottla_metadata::record::RECORD_LEVEL,
         is_statically_cordoned: false,
         other_log_dirs: 0,
         replicas_max: 0,

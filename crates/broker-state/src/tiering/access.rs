@@ -7,7 +7,7 @@
 use std::io;
 use std::time::Duration;
 
-use ottla_metadata::operations::{check_brokers_read_ownership, newest_broker_epoch};
+use ottla_metadata::operations::newest_broker_epoch;
 use ottla_metadata::record::StoreState;
 use ottla_protocol::BrokerEpoch;
 use ottla_tiering::owner::{self, Alive};
@@ -140,8 +140,6 @@ impl<'a> AccessKeeper<'a> {
             (OwnerVerdict::Current, Some(proof)) => {
                 self.broker.metadata.broker_epoch() <= proof.broker_epoch
             }
-            // There can be no proof until all brokers are upgraded.
-            (OwnerVerdict::Unproven, _) => check_brokers_read_ownership(&found.image).is_err(),
             _ => false,
         };
         if self.is_confirmed {
@@ -163,9 +161,7 @@ impl<'a> AccessKeeper<'a> {
                 && newest_broker_epoch(image) <= proof.broker_epoch
                 && self.advanced_at.elapsed() < interval.max(PROOF_INTERVAL_MIN)
         });
-        !is_fresh
-            && image.store_state() == StoreState::Claimed
-            && check_brokers_read_ownership(image).is_ok()
+        !is_fresh && image.store_state() == StoreState::Claimed
     }
 
     /// `None` once the wait is over.
@@ -202,10 +198,7 @@ pub(super) async fn leave(broker: &BrokerContext, tiering: &TieredStorage) -> io
         return Ok(());
     }
     // Among several voters, the last one cannot commit anything.
-    if broker.metadata.voters().len() == 1
-        && broker.metadata.is_controller()
-        && check_brokers_read_ownership(&image).is_ok()
-    {
+    if broker.metadata.voters().len() == 1 && broker.metadata.is_controller() {
         let found = FoundOwner::read(broker, &tiering.store).await?;
         found.advance(broker, &tiering.store).await?;
     }

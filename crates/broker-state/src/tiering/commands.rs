@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::operations::{AlterStore, check_brokers_read_ownership};
+use ottla_metadata::operations::AlterStore;
 use ottla_network::server::ClientPeer;
 use ottla_protocol::TopicId;
 use ottla_protocol::extensions::store_command::{
@@ -44,8 +44,6 @@ pub fn run_command(
         let tiering = broker.storage.tiering.clone().ok_or_else(|| {
             io::Error::other("there is no object store, because ottla.remote.url is not set")
         })?;
-        // An older controller would not understand the changes.
-        check_brokers_read_ownership(&broker.metadata_cache.current()).map_err(io::Error::other)?;
         // The command ends when its client disconnects, so that abandoned commands do not pile up.
         let (runtime, mut running) = (tiering.runtime.handle(), tokio::task::JoinSet::new());
         let commands = async move {

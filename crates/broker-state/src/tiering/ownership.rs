@@ -6,9 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::operations::{
-    AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_tiering,
-};
+use ottla_metadata::operations::{AlterStore, DescribeObjectUse, ObjectUse};
 use ottla_metadata::record::StoreState;
 use ottla_protocol::TopicId;
 use ottla_protocol::extensions::store_command::StoreRelation;
@@ -81,7 +79,6 @@ pub(super) async fn claim_if_empty(broker: &BrokerContext, store: &Store) -> io:
     let ours = image.cluster_id().unwrap_or_default();
     let mut found = owner_of_unclaimed(store).await?;
     if found.is_none() {
-        check_brokers_read_tiering(&image).map_err(io::Error::other)?;
         owner::claim(store, None, ours).await?;
         found = owner::read(store).await?;
     }

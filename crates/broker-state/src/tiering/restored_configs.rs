@@ -11,8 +11,7 @@ use ottla_protocol::extensions::store_command::RestoredPartition;
 use ottla_protocol::extensions::store_report::BACKUP;
 
 const RESOURCE: &str = "effective.topic.defaults";
-/// The default for backups is described only if it is true, so a cluster without backups saves nothing that an older release
-/// does not know.
+/// The default for backups is described only if it is true.
 const KEYS: [&str; 11] = [
     BACKUP,
     "cleanup.policy",

@@ -208,9 +208,8 @@ fn metadata_partition(beginning: ReplicaBeginning) -> PartitionSpec {
     }
 }
 
-/// Bootstraps the cluster, with this first user, if that has not been done yet, and registers this broker; returns the
-/// registration. Retries until the requests are committed or rejected: the metadata quorum may be waiting for a
-/// majority.
+/// Bootstraps the cluster, with this first user, if that has not been done yet, and registers this broker.
+/// Retries until the requests are committed or rejected: the metadata quorum may be waiting for a majority.
 pub(super) async fn register_broker(
     metadata: &MetadataHandle,
     config: &Config,
@@ -218,7 +217,7 @@ pub(super) async fn register_broker(
     (advertised, peers_advertised): (&[(String, Address)], &Address),
     incarnation_id: Uuid,
     user: Option<FoundingUser>,
-) -> Result<RegisterBroker, StartError> {
+) -> Result<(), StartError> {
     let finalized = SUPPORTED_FEATURES
         .iter()
         .filter(|feature| feature.initial_level != 0);
@@ -265,7 +264,7 @@ pub(super) async fn register_broker(
     };
     retry_until_committed(|| metadata.bootstrap_cluster(found.clone())).await?;
     retry_until_committed(|| metadata.register(registration.clone())).await?;
-    Ok(registration)
+    Ok(())
 }
 
 pub(super) async fn retry_until_committed<T, A>(send: impl Fn() -> A) -> Result<T, StartError>

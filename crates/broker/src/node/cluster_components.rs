@@ -8,7 +8,7 @@ use ottla_broker_state::limits::STARTUP_PARTITIONS_TIMEOUT;
 use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::{
     Balancer, Controller, ControllerRoute, MetadataHandle, MetadataPublisher, ReassignmentTracker,
-    RecordLevelUpdate, ReplicaPlanner, Snapshotter,
+    ReplicaPlanner, Snapshotter,
 };
 use ottla_broker_state::partitions::{LogMover, ReplicaManager, ResolveSettings};
 use ottla_broker_state::preferred_leader::LeaderBalancer;
@@ -249,7 +249,7 @@ fn start_controller_tasks(
     tasks
 }
 
-/// Registers this broker. Adds the tasks that keep the record level and the generation in its registration up to date.
+/// Registers this broker. Adds the task that keeps the generation in its registration up to date.
 async fn register(
     context: &StartupContext,
     storage: &NodeStorage,
@@ -265,7 +265,7 @@ async fn register(
     let metadata_cache = Arc::clone(&context.metadata_cache);
     let incarnation = storage.incarnation_id;
     let founding_user = founding_user(&context.config).await?;
-    let registration = bootstrap::register_broker(
+    bootstrap::register_broker(
         metadata,
         &context.config,
         (&storage.meta, state),
@@ -286,13 +286,6 @@ async fn register(
     }
     recovery.confirm_generation(proposal).await;
     tasks.spawn(Arc::clone(recovery).advance_generations(storage.has_inherited_proposal));
-    let update = RecordLevelUpdate {
-        metadata_cache,
-        peers: Arc::clone(&storage.peers),
-        metadata: metadata.clone(),
-        registration,
-    };
-    tasks.spawn(update.run());
     Ok(())
 }
 

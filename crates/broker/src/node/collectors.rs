@@ -258,7 +258,6 @@ fn collect_cleaner(cleaner: &CleanerStats, page: &mut MetricsPage) {
         "ottla_log_cleaner_dirtiest_ratio",
         dirtiest_percent as f64 / 100.0,
     );
-    page.sample("ottla_log_cleaner_dirtiest_percent", dirtiest_percent);
 }
 
 fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
@@ -284,7 +283,6 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
         ("ottla_log_written_batches_total", stats.written_frames),
         ("ottla_log_writes_total", stats.writes),
         ("ottla_log_flush_rounds_total", stats.flush_rounds),
-        ("ottla_log_flush_micros_total", stats.flush_micros_total),
         ("ottla_log_scrubbed_bytes_total", stats.checked_bytes),
         ("ottla_log_repaired_batches_total", stats.repaired_frames),
         ("ottla_log_evicted_producers_total", stats.evicted_producers),
@@ -348,12 +346,6 @@ mod tests {
     use crate::node::test_cluster::{start_three, wait_until};
     use crate::node::testing::{TestNode, batch, create_request, new_topic};
 
-    /// Deprecated names, which stay for existing users.
-    const DEPRECATED_NAMES: [&str; 2] = [
-        "ottla_log_cleaner_dirtiest_percent",
-        "ottla_log_flush_micros_total",
-    ];
-
     #[tokio::test]
     async fn all_metrics_are_in_base_units() {
         let node = TestNode::start(&["ottla.flush=fsync"]).await;
@@ -364,14 +356,10 @@ mod tests {
         let value = |name: &str| samples.iter().find(|(one, _)| one == name).map(|it| it.1);
         assert!(value("ottla_log_flush_seconds_count") > Some(0.0));
         assert!(value("ottla_log_flush_seconds_sum") > Some(0.0));
-        assert!(DEPRECATED_NAMES.iter().all(|name| value(name).is_some()));
         let other_units = [
             "micros", "millis", "ms", "us", "percent", "kb", "mb", "minutes",
         ];
-        for (name, _) in samples
-            .iter()
-            .filter(|(name, _)| !DEPRECATED_NAMES.contains(&&**name))
-        {
+        for (name, _) in &samples {
             let base = name.split('{').next().unwrap_or_default();
             assert!(
                 !base.split('_').any(|word| other_units.contains(&word)),

@@ -68,7 +68,6 @@ fn is_ignored(image: &MetadataImage, user: &FoundingUser, is_founder: bool) -> b
 #[cfg(test)]
 mod tests {
     use ottla_metadata::record::{MetadataRecord, UserScramCredentialRecord};
-    use ottla_storage::DirectoryMeta;
 
     use super::*;
     use crate::node::testing::TestNode;
@@ -82,13 +81,6 @@ mod tests {
         names.collect()
     }
 
-    /// The format of the node's log directory.
-    async fn format(node: TestNode) -> u32 {
-        let (options, _directory) = node.stop().await;
-        let meta = DirectoryMeta::read(&*options.disk, &options.config.data_dir);
-        meta.unwrap().unwrap().format
-    }
-
     #[tokio::test]
     async fn a_new_cluster_has_the_user_and_keeps_it() {
         let node = TestNode::start(&[USER, PASSWORD]).await;
@@ -100,14 +92,6 @@ mod tests {
         let before = credential(&node);
         let node = node.restart().await;
         assert_eq!(credential(&node), before);
-        assert_eq!(format(node).await, DirectoryMeta::WITH_SCRAM_USERS);
-    }
-
-    #[tokio::test]
-    async fn without_users_and_sasl_older_programs_can_still_open_the_directory() {
-        let node = TestNode::start(&[]).await;
-        assert!(users(&node).is_empty());
-        assert_eq!(format(node).await, DirectoryMeta::FIRST_FORMAT);
     }
 
     #[test]

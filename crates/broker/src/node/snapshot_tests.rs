@@ -55,7 +55,7 @@ async fn wait_for_same_image(nodes: &[TestNode]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_alone_does_not_change_the_data_format() {
+async fn a_snapshot_alone_does_not_shorten_the_log() {
     let node = TestNode::start(&EAGER[..1]).await;
     node.client().await.create("t", 1, &[]).await;
     let snapshot = |node: &TestNode| node.broker().metadata_cache.current().last_snapshot();
@@ -64,7 +64,7 @@ async fn a_snapshot_alone_does_not_change_the_data_format() {
     let node = node.restart().await;
     assert!(node.broker().metadata.broker_epoch() > epoch);
     assert!(node.broker().metadata_cache.current().topic("t").is_some());
-    assert_eq!((log_start(&node), format(&node)), (Offset::ZERO, 1));
+    assert_eq!(log_start(&node), Offset::ZERO);
     let metrics = node.metrics();
     assert!(metrics.contains("\nottla_metadata_log_start_offset 0\n"));
     assert!(!metrics.contains("\nottla_metadata_snapshot_age_seconds -1\n"));
@@ -101,7 +101,7 @@ async fn brokers_return_to_a_shortened_log_join_it_and_recover_from_it() {
     wait_for_same_image(&nodes).await;
     for node in &nodes {
         assert!(log_start(node) > Offset::ZERO && !has_on_disk(node, "forgotten"));
-        assert_eq!(format(node), DirectoryMeta::WITH_SHORTENED_METADATA);
+        assert_eq!(format(node), DirectoryMeta::FORMAT);
     }
 
     // The survivors are one voter and the new broker, which does not vote.

@@ -165,7 +165,7 @@ impl NodeStorage {
     }
 }
 
-/// Opens the log directories and counts the start. Also returns the names of the logs in the first directory.
+/// Opens the log directories, counts the start and raises their format. Also returns the names of the logs in the first directory.
 async fn open_directories(
     context: &mut StartupContext,
     disk: Arc<dyn Disk>,
@@ -193,6 +193,7 @@ async fn open_directories(
         warn_about_replicas(&directories, config.replicas_max);
         // The start is only counted once the directory is locked against other processes.
         meta.starts += 1;
+        meta.format = DirectoryMeta::FORMAT;
         meta.write(&*disk, &config.data_dir)?;
         let names = directories.first().log_names()?;
         Ok((meta, directories, names))

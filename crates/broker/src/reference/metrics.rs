@@ -15,8 +15,7 @@ Kafka records through this HTTP port, so protect it as you would a Kafka listene
 authentication, Prometheus must [authenticate](../operate/http-port.md#let-prometheus-in).
 
 Counters start at 0 when the broker starts. A histogram `NAME` consists of the series `NAME_bucket` (with the label
-`le`), `NAME_sum` and `NAME_count`. Some metrics are also served under deprecated names, which are listed in the
-[upgrade notes](upgrade-notes.md#old-metric-names).
+`le`), `NAME_sum` and `NAME_count`.
 
 | Label | Values |
 |---|---|
@@ -35,21 +34,11 @@ With `ottla.metrics.kafka.names=true`, the broker also serves the following metr
 
 ";
 
-/// Deprecated metrics that are in the catalog, and not aliases, because their unit differs from their replacement's.
-/// They are still served, but only docs/reference/upgrade-notes.md lists them.
-const DEPRECATED: [&str; 2] = [
-    "ottla_log_cleaner_dirtiest_percent",
-    "ottla_log_flush_micros_total",
-];
-
 /// Renders docs/reference/metrics.md.
 pub fn metrics_page() -> String {
     let mut page = HEAD.to_owned();
     for (subject, metrics) in SECTIONS {
-        let current = metrics
-            .iter()
-            .filter(|metric| !DEPRECATED.contains(&metric.name));
-        let rows = current.map(|metric| {
+        let rows = metrics.iter().map(|metric| {
             let labels: Vec<String> = metric.labels.iter().map(|label| code(label)).collect();
             [
                 code(metric.name),
@@ -74,9 +63,6 @@ pub fn metrics_page() -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use ottla_network::metrics::ALIASES;
-    use ottla_network::metrics::exposition::parse;
-
     use super::*;
     use crate::node::testing::TestNode;
 
@@ -85,28 +71,14 @@ mod tests {
         not(target_os = "linux"),
         ignore = "the metrics of the process need /proc"
     )]
-    async fn the_page_has_all_metrics_and_their_aliases() {
+    async fn the_page_has_all_metrics() {
         let node = TestNode::start(&["ottla.http.address=127.0.0.1:0"]).await;
         let page = node.metrics();
         let lines = page.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         let on_page: BTreeSet<_> = lines.filter_map(|line| line.split(' ').next()).collect();
         let defined = SECTIONS.iter().flat_map(|(_, metrics)| *metrics);
-        let defined = defined.map(|metric| metric.name);
-        let aliases = ALIASES.iter().map(|(old, _)| *old);
-        let expected: BTreeSet<_> = defined.chain(aliases).collect();
+        let expected: BTreeSet<_> = defined.map(|metric| metric.name).collect();
         assert_eq!(on_page, expected);
-    }
-
-    #[tokio::test]
-    async fn every_renamed_metric_has_the_same_value_under_both_names() {
-        let node = TestNode::start(&[]).await;
-        let samples = parse(&node.metrics());
-        let value = |name| samples.iter().find(|(one, _)| one == name).map(|it| it.1);
-        for (old, new) in ALIASES {
-            assert!(value(new).is_some(), "{new}");
-            assert_eq!(value(old), value(new), "{old}");
-        }
-        assert!(ALIASES.is_sorted());
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::wire::str_bytes;
 const UNCLEAN: i8 = 1;
 
 impl Admin<'_> {
-    /// What one broker knows about copies, lost records and recoveries. `None` if it is not Ottla, or is too old.
+    /// What one broker knows about copies, lost records and recoveries. `None` if it is not Ottla.
     pub async fn describe_recovery(
         &self,
         node: NodeId,
@@ -30,7 +30,7 @@ impl Admin<'_> {
     }
 
     /// What unclean elections would do with the partitions that cannot elect a leader. Changes nothing. `None` if the
-    /// broker is not Ottla, or is too old.
+    /// broker is not Ottla.
     pub async fn plan_unclean_elections(&self) -> Result<Option<Vec<PartitionPlan>>, ClientError> {
         let build = |_| self.recovery_request(PLAN_ELECTIONS);
         let attempt = |_| async { read_report(&self.client.send_to_controller(build).await?) };

@@ -38,7 +38,7 @@ impl Admin<'_> {
         Ok(tenants)
     }
 
-    /// For a user who may not list the tenants, whether there are any. Older brokers do not say so.
+    /// For a user who may not list the tenants, whether there are any.
     pub async fn has_hidden_tenants(&self) -> Result<bool, ClientError> {
         let attempt = |_| async {
             let response = self.client.send_to_any_node(tenants_request).await?;

@@ -24,8 +24,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("604800000"),
         SettingValidator::Any,
-        "When a snapshot of the metadata is this old, the metadata log before it is deleted. -1 means no limit. Once \
-         the log has been shortened, the cluster cannot be downgraded to release 0.2.0.",
+        "When a snapshot of the metadata is this old, the metadata log before it is deleted. -1 means no limit.",
     ),
     SettingDefinition::new(
         "metadata.max.retention.bytes",

@@ -60,14 +60,14 @@ fn listeners_and_advertised_listeners_are_derived_from_each_other() {
 }
 
 #[test]
-fn ottlas_own_variables_keep_the_defaults_of_the_released_image() {
+fn ottlas_own_variables_follow_the_same_rule() {
     assert_eq!(
         listeners("OTTLA_ADVERTISED_LISTENERS=PLAINTEXT://h:19092"),
-        ["PLAINTEXT :9092 h:19092"]
+        ["PLAINTEXT :19092 h:19092"]
     );
     assert_eq!(
         listeners("OTTLA_LISTENERS=PLAINTEXT://:19092"),
-        ["PLAINTEXT :19092 localhost:9092"]
+        ["PLAINTEXT :19092 myhost:19092"]
     );
 }
 

@@ -9,9 +9,7 @@ use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::schemas::{SubjectOperation, SubjectRights};
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::operations::{
-    AlterRegistry, RegistryChange, RegistryOutcome, check_brokers_read_schemas,
-};
+use ottla_metadata::operations::{AlterRegistry, RegistryChange, RegistryOutcome};
 use ottla_metadata::registry::{
     DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SubjectName, SubjectVersion,
 };
@@ -361,7 +359,6 @@ impl RegistryCall {
         scope: &SubjectName,
     ) -> Result<RegistryOutcome, RegistryError> {
         let broker = self.broker();
-        check_brokers_read_schemas(&self.image())?;
         let share = space::size_bytes_max_for(&self.admission).await;
         let _turn = self.admission.services.changes.acquire().await;
         let alter = AlterRegistry {

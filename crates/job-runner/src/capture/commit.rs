@@ -11,7 +11,6 @@ use ottla_iceberg::manifest_list::{
 use ottla_iceberg::metadata::{Partitioning, Snapshot};
 use ottla_iceberg::position::{CapturedOffsets, TablePosition, TableStanding};
 use ottla_platform::planted::PlantedBug;
-use ottla_schema::TypeRules;
 
 use super::error::CaptureError;
 use super::folder::MANIFESTS;
@@ -248,11 +247,8 @@ impl Table<'_> {
         let is_outdated = changes
             .removal
             .is_some_and(|it| it.locations.len() != removed.len());
-        // In a manifest of their own, they leave the list with the next commit. Readers do not need them, and release 0.2.0
-        // could not continue its tables with them after a downgrade.
-        if new.base.metadata.columns()?.rules == TypeRules::Extended {
-            new.write(removed).await?;
-        }
+        // In a manifest of their own, they leave the list with the next commit. Readers do not need them.
+        new.write(removed).await?;
         let NewManifests {
             base,
             mut snapshot,

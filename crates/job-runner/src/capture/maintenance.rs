@@ -13,7 +13,6 @@ use ottla_iceberg::maintenance::{LastMaintenance, LiveFile, MaintenancePlan, Mai
 use ottla_iceberg::manifest::DataFile;
 use ottla_iceberg::position::TableStanding;
 use ottla_iceberg::stored_file::{StoredFile, is_intact};
-use ottla_metadata::record::JOB_OPTIONS_LEVEL;
 
 use super::commit::{ATTEMPTS_MAX, FileChanges, Removal, SnapshotOutcome};
 use super::error::CaptureError;
@@ -51,7 +50,7 @@ impl Maintenance {
             && (self.is_check_due(table, seen) || seen.sweep_due_ms.is_some_and(|it| it <= now_ms))
     }
 
-    /// During a backlog, only time makes it due. Release 0.2.0 would sweep replaced files that snapshots still need.
+    /// During a backlog, only time makes it due.
     fn is_check_due(&self, table: &Table<'_>, seen: &SeenTable) -> bool {
         let (broker, files) = (
             &table.runner.broker,
@@ -60,11 +59,6 @@ impl Maintenance {
         table
             .rules
             .is_due(self.last, files.unwrap_or(0), broker.clock.now_ms())
-            && broker
-                .metadata_cache
-                .current()
-                .broker_below(JOB_OPTIONS_LEVEL)
-                .is_none()
     }
 
     /// An error means that the table could not even be loaded. Other errors are kept, and do not stop the capture.

@@ -34,10 +34,6 @@ pub enum OperatorError {
         "there is nothing to rejoin, because the other cluster has promoted no topic of this one"
     )]
     NothingToRejoin,
-    #[error(
-        "the controller runs release 0.2.0: finish the upgrade, or use the command of that release"
-    )]
-    OldController,
     /// Each text says what differs, and what to do.
     #[error("the clusters differ: {}", .0.join("; "))]
     Differences(Vec<String>),

@@ -62,9 +62,6 @@ impl LinkHandle {
                 self.warn_of(&last, &shown);
                 return Ok(self.current_mirrors(patterns));
             }
-            if report.is_paired.is_none() {
-                return Err(OperatorError::OldController);
-            }
             attempts = if left == before { attempts + 1 } else { 1 };
             if attempts == ATTEMPTS {
                 let failed = report

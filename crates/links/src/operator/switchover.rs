@@ -22,7 +22,7 @@ use super::handle::{
 /// A switchover begins when no mirror is further behind than this.
 const LAG_MS_MAX: i64 = 5000;
 const LAG_MAX: u64 = 10_000;
-/// The jobs of an older release never stand by.
+/// How long a switchover that accepts differences waits for the jobs of the source to stand by.
 const JOB_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The link of the standby, and the source's link back to it.
@@ -188,7 +188,7 @@ impl Switchover {
             .as_ref()
             .filter(|it| it.source_error.is_none());
         if report.is_some_and(|it| it.is_paired == Some(false)) {
-            found.push("this link does not know that its source is the primary: give it DESCRIBE_CONFIGS on the source cluster, create the source's link with --primary, and upgrade all brokers".to_owned());
+            found.push("this link does not know that its source is the primary: give it DESCRIBE_CONFIGS on the source cluster, and create the source's link with --primary".to_owned());
         }
         found
     }

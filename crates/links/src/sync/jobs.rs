@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use ottla_broker_state::jobs::{JobPrincipal, secret_fingerprint};
 use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig, forwarding_targets};
 use ottla_metadata::image::{Configs, ResourceType, TopicImage};
-use ottla_metadata::operations::{ConfigAlteration, KeyChange, check_brokers_change_roles};
+use ottla_metadata::operations::{ConfigAlteration, KeyChange};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, FUNCTION_WASM, MODULES_TOPIC, PUSH_HEADERS, PUSH_SECRET, RESTART, job_source,
@@ -70,9 +70,6 @@ pub(super) async fn hold_captures(round: &mut Round<'_>, topic: &str) -> Result<
 impl JobCopier {
     pub(super) async fn copy(&mut self, round: &mut Round<'_>) -> Result<(), LinkError> {
         let image = round.image();
-        if check_brokers_change_roles(&image).is_err() {
-            return Ok(());
-        }
         for topic in image.job_topics() {
             let result = copy_user(round, topic).await;
             round.note_failure(

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::image::ConfigResourceId;
-use ottla_metadata::operations::check_brokers_change_roles;
 use ottla_protocol::extensions::job_definition::job_source;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::links::{
@@ -89,7 +88,6 @@ impl Round<'_> {
                 && it.settings.prefix.is_empty()
                 && self.link.prefix.is_empty()
                 && (it.settings.is_primary || was_primary || self.has_note(IS_PAIRED))
-                && check_brokers_change_roles(&image).is_ok()
         };
         let twin = source_links.iter().flatten().find(is_twin).cloned();
         let is_source_primary = twin.as_ref().is_some_and(|it| it.settings.is_primary);

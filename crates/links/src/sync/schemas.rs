@@ -10,9 +10,7 @@ use futures::FutureExt;
 use ottla_client::admin::AlterConfigOp;
 use ottla_client::{Client, HttpSecurity, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_http_client::{parse_url, transfer};
-use ottla_metadata::operations::{
-    AlterRegistry, ImportSchemas, RegistryChange, check_brokers_change_roles,
-};
+use ottla_metadata::operations::{AlterRegistry, ImportSchemas, RegistryChange};
 use ottla_metadata::registry::{RegistryState, SubjectName};
 use ottla_platform::work::blocking;
 use ottla_protocol::extensions::links::{
@@ -246,18 +244,10 @@ async fn copy_subjects(
         here.remove(name);
     }
     let changes = round.plan(Schemas, (&wanted, &here), is_copied).await?;
-    let (none, may_remove) = (
-        Subject::default(),
-        check_brokers_change_roles(&image).is_ok(),
-    );
+    let none = Subject::default();
     let subject = |all: &Subjects, name: &String| all.get(name).unwrap_or(&none).clone();
     // These come first, because another subject may need an ID that they free.
-    for name in changes
-        .set
-        .iter()
-        .chain(&changes.removed)
-        .filter(|_| may_remove)
-    {
+    for name in changes.set.iter().chain(&changes.removed) {
         let removal =
             subject(&here, name).removal(name, &subject(&wanted, name), source_ids.as_ref());
         if let Some(kept) = removal.versions.first() {

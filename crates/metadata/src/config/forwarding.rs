@@ -14,7 +14,7 @@ use super::{
 use crate::config::is_true;
 use crate::image::Configs;
 
-/// A value of `ottla.expected.offsets` that means the same as `true`, but needs a higher record level.
+/// A value of `ottla.expected.offsets` that means the same as `true`.
 const STRICT: &str = "strict";
 
 pub(super) const EXPECTED: TopicConfigKey = key(
@@ -155,13 +155,13 @@ pub fn forwarding_targets(configs: &Configs) -> impl Iterator<Item = &str> {
 }
 
 /// Whether a topic with these overrides has a job, expected offsets or a key index.
-pub(crate) fn needs_jobs_level(configs: &Configs) -> bool {
+pub(crate) fn is_job_topic(configs: &Configs) -> bool {
     forwarding_targets(configs).next().is_some()
         || key_index_config(configs) == Some(EXPECTED_OFFSETS)
-        || super::needs_lookups_level(configs)
+        || super::key_index::needs_key_index(configs)
 }
 
-pub(crate) fn is_strict(configs: &Configs) -> bool {
+fn is_strict(configs: &Configs) -> bool {
     let value = configs.get(EXPECTED_OFFSETS);
     value.is_some_and(|it| it.trim().eq_ignore_ascii_case(STRICT))
 }

@@ -72,7 +72,7 @@ pub(super) const HELD: TopicConfigKey = TopicConfigKey {
     ..REQUESTED
 };
 
-/// Whether a topic has any config of growth, which older brokers do not know.
+/// Whether a topic has any config of growth.
 pub(crate) fn uses_growth(configs: &Configs) -> bool {
     configs.keys().any(|it| it.starts_with(GROWTH_PREFIX))
 }

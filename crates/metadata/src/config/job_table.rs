@@ -6,9 +6,9 @@ use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, FLUSH, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
     FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
     FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET,
-    PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_OAUTH_PREFIX, PUSH_PREVIOUS_SECRET,
-    PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT,
-    PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
+    PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET,
+    PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
+    REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{MISSED, PAUSED, SKIP};
@@ -140,20 +140,6 @@ const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
         (name, ConfigType::String, "", GroupValueRule::ByType),
         documentation,
     )
-}
-
-/// Whether a config of a job needs brokers of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL).
-pub(crate) fn is_job_option(name: &str) -> bool {
-    [
-        CAPTURE_HISTORY,
-        CAPTURE_RETENTION,
-        FUNCTION_KEY_MESSAGE,
-        FUNCTION_PARTITIONER,
-        FUNCTION_VALUE_MESSAGE,
-        PUSH_FILTER,
-    ]
-    .contains(&name)
-        || name.starts_with(PUSH_OAUTH_PREFIX)
 }
 
 /// The default of a key, if these are the configs of a push subscription and it has its own.

@@ -47,8 +47,8 @@ impl TopicImage {
     }
 }
 
-/// Whether a topic with these overrides needs an index that older brokers do not build.
-pub(crate) fn needs_lookups_level(configs: &Configs) -> bool {
+/// Whether a topic with these overrides has a key index, or needs one because its old keys are only in the object store.
+pub(super) fn needs_key_index(configs: &Configs) -> bool {
     let is_tiered = is_true(configs.get("remote.storage.enable"));
     configured_index(configs) != KeyIndex::None || is_tiered && key_index_config(configs).is_some()
 }

@@ -37,15 +37,13 @@ pub use check::ConfigValidator;
 pub use defaults::{InvalidDefault, TopicConfigDefaults};
 pub use describe::{ConfigValueSource, DescribedConfig, DescribedSynonym};
 pub use forwarding::{Forwarding, JOB_PRINCIPAL, forwarding_targets};
-pub(crate) use forwarding::{is_strict, key_index_config, needs_jobs_level};
+pub(crate) use forwarding::{is_job_topic, key_index_config};
 pub(crate) use group::is_group_list;
 pub use group::{GroupConfigDefaults, InvalidGroupConfig};
 pub use growth::GrowthConfig;
 pub(crate) use growth::uses_growth;
 pub use job_table::BROKER_JOB_CONFIGS;
-pub(crate) use job_table::is_job_option;
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
-pub(crate) use key_index::needs_lookups_level;
 pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;
 pub use resolved::{

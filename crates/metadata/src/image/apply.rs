@@ -11,7 +11,7 @@ use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
 use crate::config::BACKUP_SOURCE;
-use crate::config::{MIRROR_HISTORY, needs_jobs_level, uses_growth};
+use crate::config::{MIRROR_HISTORY, is_job_topic, uses_growth};
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,
     MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
@@ -229,7 +229,7 @@ impl MetadataImage {
                 } else {
                     self.growing_topics.remove(&topic.id);
                 }
-                if needs_jobs_level(&topic.configs) {
+                if is_job_topic(&topic.configs) {
                     self.job_topics.insert(topic.id);
                 } else {
                     self.job_topics.remove(&topic.id);

@@ -7,20 +7,7 @@ use ottla_protocol::extensions::jobs::{FORWARD_TO, ID_PREFIX, RETRY_GROUP};
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 
-use crate::config::{is_job_option, is_strict, needs_lookups_level};
-
 impl MetadataImage {
-    /// Whether a topic or a job has a config of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL) that an older broker
-    /// must not ignore.
-    pub(super) fn uses_job_options(&self) -> bool {
-        self.job_topics()
-            .any(|it| is_strict(&it.configs) || needs_lookups_level(&it.configs))
-            || self.holds_copied_jobs()
-            || self
-                .defined_jobs()
-                .any(|it| it.1.keys().any(|key| is_job_option(key)))
-    }
-
     /// The topics through which a consumer group receives its retries.
     pub fn retry_targets(&self, group: &str) -> impl Iterator<Item = &Arc<TopicImage>> {
         let own = self

@@ -23,9 +23,8 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL,
-    RecoveryRecord, SECURITY_LEVEL, SHORTENING_LEVEL, SnapshotSummary, StoreOwnershipRecord,
-    StoreState, TENANTS_LEVEL, TIERING_LEVEL,
+    ClusterSecret, RECORD_LEVEL_MIN, RecoveryRecord, SnapshotSummary, StoreOwnershipRecord,
+    StoreState,
 };
 use crate::registry::RegistryState;
 use crate::tenant::Tenants;
@@ -82,7 +81,7 @@ pub struct MetadataImage {
     /// The sum of all recovery records, if there are any.
     pub(super) recovery: Option<Arc<RecoveryRecord>>,
     pub(super) registry: RegistryState,
-    /// `None` until the log has a record of [`TIERING_LEVEL`].
+    /// `None` until the log has a record of the object store or of a clone.
     pub(super) store_state: Option<StoreState>,
     pub(super) store_ownership: Option<StoreOwnershipRecord>,
     pub(super) has_used_backups: bool,
@@ -355,28 +354,9 @@ impl MetadataImage {
         self.next_producer_id
     }
 
-    /// Random bytes to derive keys from; `None` as long as some broker cannot read them.
+    /// Random bytes to derive keys from; `None` until the cluster needs them.
     pub fn cluster_secret(&self) -> Option<&ClusterSecret> {
         self.cluster_secret.as_ref()
-    }
-
-    /// The newest level of the records in the metadata log.
-    pub fn record_level(&self) -> i16 {
-        match self.cluster_secret {
-            _ if self.allows_shortening => SHORTENING_LEVEL,
-            _ if self.has_used_backups => crate::record::BACKUPS_LEVEL,
-            _ if self.uses_job_options() => crate::record::JOB_OPTIONS_LEVEL,
-            _ if !self.tenants.is_empty() => TENANTS_LEVEL,
-            _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
-            _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,
-            _ if self.uses_links() || !self.restoring_topics.is_empty() => LINKS_LEVEL,
-            _ if !self.job_topics.is_empty() => JOBS_LEVEL,
-            _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,
-            _ if self.store_state.is_some() => TIERING_LEVEL,
-            _ if self.registry.is_used() => REGISTRY_LEVEL,
-            Some(_) => SECURITY_LEVEL,
-            None => 0,
-        }
     }
 
     /// Whether the cluster has ever backed up a topic to the object store, or restored one from such a backup.
@@ -401,7 +381,9 @@ impl MetadataImage {
     /// A registered broker that cannot read records of this level, unless it can never return.
     pub fn broker_below(&self, record_level: i16) -> Option<&BrokerRegistration> {
         let mut brokers = self.brokers.values().map(|broker| &**broker);
-        brokers.find(|broker| broker.record_level < record_level && !self.is_revoked(broker))
+        brokers.find(|broker| {
+            broker.record_level.max(RECORD_LEVEL_MIN) < record_level && !self.is_revoked(broker)
+        })
     }
 
     /// The users with passwords, ordered by name.

@@ -12,7 +12,6 @@ use ottla_protocol::extensions::links::{
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::config::{MirrorConfig, forwarding_targets};
-use crate::record::JOB_OPTIONS_LEVEL;
 use crate::registry::{SchemaKey, SubjectName};
 
 impl ConfigResourceId {
@@ -167,14 +166,6 @@ impl MetadataImage {
                 .get(name)?
                 .as_str(),
         )
-    }
-
-    /// Whether a link holds a job that an older broker would run. Release 0.2.0 lets the target of a job become a mirror, so
-    /// this counts only when all brokers are upgraded. Otherwise, those that are not could no longer restart.
-    pub(super) fn holds_copied_jobs(&self) -> bool {
-        self.defined_jobs()
-            .any(|it| self.link_holding_job(it.0).is_some())
-            && self.broker_below(JOB_OPTIONS_LEVEL).is_none()
     }
 
     /// Whether a new mirror can have the ID of its source. The object store knows a topic only by its ID.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::MetadataError;
-use super::cluster_secret::{check_brokers_read_security, in_one_batch};
+use super::cluster_secret::in_one_batch;
 use super::partition_plan::too_large;
 use crate::acl::{AclEntry, AclFilter};
 use crate::image::MetadataImage;
@@ -41,14 +41,13 @@ impl CreateAcls {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> (Vec<MetadataRecord>, Vec<Result<(), MetadataError>>) {
-        let readable = check_brokers_read_security(image);
         let mut records = Vec::new();
         let mut new = BTreeSet::new();
         let mut budget = TenantBudget::new(image, TenantLimit::Acls);
         let mut outcomes = Vec::new();
         for (id, acl) in self.acls {
             let is_new = image.acl_id(&acl).is_none() && !new.contains(&acl);
-            let mut outcome = readable.clone().and_then(|()| check(&acl));
+            let mut outcome = check(&acl);
             if outcome.is_ok() && is_new {
                 outcome = budget.take(acl.resource_type, &acl.resource_name, 1);
             }

@@ -22,7 +22,7 @@ use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror, skip_schema_ids};
 use super::partition_plan::too_large;
-use super::tenants::{TenantPlan, check_brokers_know_tenants};
+use super::tenants::TenantPlan;
 use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
@@ -214,7 +214,7 @@ impl AlterConfigs {
         }
         TopicName::parse(name)?;
         let config = self.defaults.configs.validate(next)?;
-        check_tiering(image, name, image.topic(name).map(|it| &**it), &config)?;
+        check_tiering(name, image.topic(name).map(|it| &**it), &config)?;
         if image.topic(name).is_none() {
             return Err(MetadataError::new(
                 ErrorCode::UnknownTopicOrPartition,
@@ -252,7 +252,7 @@ impl AlterConfigs {
             .configs
             .validate_broker(configs, changed, other);
         checked.map_err(|error| invalid(error.to_string()))?;
-        self.check_policy(image, name, current, next)?;
+        self.check_policy(name, current, next)?;
         let is_foreign = |(name, value): &(&String, &String)| {
             topic_default_setting(name).is_none()
                 && other(name, value) == BrokerSettingStatus::Unknown
@@ -268,7 +268,6 @@ impl AlterConfigs {
     /// The rules for topics must not depend on which broker is the controller.
     fn check_policy(
         &self,
-        image: &MetadataImage,
         broker: &str,
         current: &Configs,
         next: &Configs,
@@ -283,7 +282,6 @@ impl AlterConfigs {
                 "{setting} can only be set for the whole cluster, not for one broker"
             )));
         }
-        check_brokers_know_tenants(image)?;
         let rules = TopicRules::parse(&cluster_rules(&self.defaults.policy, Some(next)));
         rules
             .map(drop)

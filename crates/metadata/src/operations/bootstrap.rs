@@ -68,7 +68,6 @@ impl BootstrapCluster {
                     MetadataRecord::FeatureLevel(FeatureLevelRecord { name, level })
                 });
                 let mut records: Vec<_> = std::iter::once(cluster).chain(features).collect();
-                // No broker is registered yet that could be too old for these.
                 if let Some(user) = self.user {
                     records.extend(secret_record(image, user.secret));
                     let name = user.credentials.first().map(|one| one.user.clone());

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::MetadataError;
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::record::{
-    BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, MetadataRecord,
+    BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, MetadataRecord, RECORD_LEVEL_MIN,
     RegisterBrokerRecord, UnregisterBrokerRecord, VoterPolicy,
 };
 
@@ -88,7 +88,7 @@ impl RegisterBroker {
     ) -> Result<(MetadataRecord, BrokerEpoch), MetadataError> {
         self.check_cluster(image)?;
         self.check_features(image)?;
-        self.check_record_level(image)?;
+        self.check_record_level()?;
         self.check_directories(image)?;
         let same = |known: &&BrokerRegistration| known.incarnation_id == self.incarnation_id;
         let known = image.broker(self.broker).map(|known| &**known);
@@ -194,12 +194,12 @@ impl RegisterBroker {
         Ok(())
     }
 
-    fn check_record_level(&self, image: &MetadataImage) -> Result<(), MetadataError> {
-        if self.record_level < image.record_level() {
+    fn check_record_level(&self) -> Result<(), MetadataError> {
+        if self.record_level < RECORD_LEVEL_MIN {
             return Err(MetadataError::new(
                 ErrorCode::UnsupportedVersion,
                 format!(
-                    "broker {} is too old to read the metadata of this cluster: upgrade it",
+                    "broker {} runs a release before 0.3.0: upgrade it",
                     self.broker
                 ),
             ));
@@ -354,6 +354,24 @@ mod tests {
             MetadataReply::RegisterBroker(result) => result,
             other => panic!("{other:?}"),
         }
+    }
+
+    #[test]
+    fn a_low_record_level_is_rejected_in_a_request_and_raised_in_a_stored_registration() {
+        let mut image = cluster(1).state().clone();
+        let old = RegisterBroker {
+            record_level: RECORD_LEVEL_MIN - 1,
+            ..registration(2)
+        };
+        assert_error_code(old.decide(&image, Offset(9)), ErrorCode::UnsupportedVersion);
+        let decided = registration(2).decide(&image, Offset(9));
+        let Ok((MetadataRecord::RegisterBroker(mut stored), _)) = decided else {
+            panic!("{decided:?}")
+        };
+        stored.record_level = 0;
+        image.apply(&MetadataRecord::RegisterBroker(stored));
+        assert!(image.broker_below(RECORD_LEVEL_MIN).is_none());
+        assert!(image.broker_below(RECORD_LEVEL_MIN + 1).is_some());
     }
 
     #[test]

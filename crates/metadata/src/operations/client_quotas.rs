@@ -8,7 +8,7 @@ use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
-use super::cluster_secret::{check_brokers_read_security, in_one_batch};
+use super::cluster_secret::in_one_batch;
 use crate::image::MetadataImage;
 use crate::quota::{EntityType, QuotaEntity, QuotaKey, QuotaRate};
 use crate::record::{ClientQuotaRecord, ClusterSecret, MetadataRecord};
@@ -46,7 +46,6 @@ impl AlterClientQuotas {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> (Vec<MetadataRecord>, Vec<QuotaOutcome>) {
-        let readable = check_brokers_read_security(image);
         let mut records = Vec::new();
         let mut outcomes: Vec<QuotaOutcome> = Vec::new();
         let mut budget = TenantBudget::new(image, TenantLimit::Quotas);
@@ -58,9 +57,7 @@ impl AlterClientQuotas {
                 first.result = Err(invalid("Ignoring duplicate entity"));
                 continue;
             }
-            let decided = readable
-                .clone()
-                .and_then(|()| alter(image, &mut budget, &entity, changes));
+            let decided = alter(image, &mut budget, &entity, changes);
             let result = decided.map(|changed| records.extend(changed));
             outcomes.push(QuotaOutcome { entity, result });
         }

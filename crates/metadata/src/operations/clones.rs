@@ -4,7 +4,7 @@ use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
 use serde::{Deserialize, Serialize};
 
-use super::{ManualAssignment, MetadataError, TopicSpec, check_brokers_read_tiering};
+use super::{ManualAssignment, MetadataError, TopicSpec};
 use crate::image::{LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicImage, TopicOrigin};
 use crate::topic_name::{TopicName, is_internal};
 
@@ -79,7 +79,6 @@ impl CloneSource {
         image: &'a MetadataImage,
         clone: &TopicSpec,
     ) -> Result<(&'a TopicImage, TopicSpec, TopicOrigin), MetadataError> {
-        check_brokers_read_tiering(image)?;
         let name = &self.topic;
         let source = image
             .topic(name)

@@ -3,10 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
-use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use crate::image::MetadataImage;
-use crate::record::{ClusterSecret, ClusterSecretRecord, MetadataRecord, SECURITY_LEVEL};
+use crate::record::{ClusterSecret, ClusterSecretRecord, MetadataRecord};
 
 /// Gives the cluster its secret, unless it has one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,16 +15,12 @@ pub struct CreateClusterSecret {
 }
 
 impl CreateClusterSecret {
-    pub(crate) fn decide(
-        self,
-        image: &MetadataImage,
-    ) -> Result<Option<MetadataRecord>, MetadataError> {
-        check_brokers_read_security(image)?;
-        Ok(secret_record(image, self.secret))
+    pub(crate) fn decide(self, image: &MetadataImage) -> Option<MetadataRecord> {
+        secret_record(image, self.secret)
     }
 }
 
-/// The record, if the cluster has no secret yet. It comes before all others of its level.
+/// The record, if the cluster has no secret yet. It comes before the first user, token, ACL or quota.
 pub(super) fn secret_record(
     image: &MetadataImage,
     secret: ClusterSecret,
@@ -55,9 +50,4 @@ pub(super) fn in_one_batch(
             "the request is too large: split it into smaller ones",
         ))
     }
-}
-
-/// An error if a registered broker would stop at the records of [`SECURITY_LEVEL`].
-pub fn check_brokers_read_security(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, SECURITY_LEVEL, "users, ACLs and quotas")
 }

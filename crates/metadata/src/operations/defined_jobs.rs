@@ -12,11 +12,9 @@ use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::forwarding::ForwardingPlan;
-use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
-use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig, is_job_option};
+use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL};
 use crate::image::{Configs, MetadataImage};
-use crate::record::{FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL};
 use crate::registry::{DEFAULT_CONTEXT, SubjectName};
 use crate::topic_name::is_internal;
 
@@ -34,15 +32,6 @@ impl ConfigAlteration {
             ConfigAlteration::Update(changes) => changes.keys().any(|it| is_wanted(it)),
         }
     }
-}
-
-/// An error if a registered broker is too old for functions, push subscriptions and captures.
-pub fn check_brokers_run_functions(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(
-        image,
-        FUNCTIONS_LEVEL,
-        "functions, push subscriptions and captures",
-    )
 }
 
 /// Checks what the next configs of a group say about a job, and completes them.
@@ -71,11 +60,7 @@ pub(super) fn settle_job(
         next.retain(|key, _| !BROKER_JOB_CONFIGS.contains(&key.as_str()));
         return Ok(());
     }
-    if let Some(key) = next.keys().find(|it| is_job_option(it)) {
-        check_brokers_support(image, JOB_OPTIONS_LEVEL, key)?;
-    }
     if let Some(topic) = redrive_topic(next).filter(|it| redrive_topic(current) != Some(it)) {
-        check_brokers_support(image, JOB_OPTIONS_LEVEL, "redrives that reach only one job")?;
         if !topic.ends_with(REDRIVE_SUFFIX) || job_source(next) == Some(topic) {
             return Err(invalid(format!(
                 "{REDRIVE_TOPIC} must end with {REDRIVE_SUFFIX}, and must not be the source of the job"
@@ -90,7 +75,6 @@ pub(super) fn settle_job(
     if JobKind::of_group(next) == Some(JobKind::Capture) {
         check_capture_name(name).map_err(invalid)?;
     }
-    check_brokers_run_functions(image)?;
     if let Some((key, _)) = next.iter().find(|it| it.1.len() > TEXT_BYTES_MAX) {
         return Err(invalid(format!(
             "{key} must not be longer than {TEXT_BYTES_MAX} bytes"
@@ -154,13 +138,7 @@ fn check_targets(
         let why = match image.topic(target) {
             _ if is_internal(target) || target == MODULES_TOPIC => "it is an internal topic",
             None => "that topic does not exist: create it first",
-            // The job then stands by until the promotion, which only an older broker would not know.
-            Some(topic)
-                if MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror)
-                    && image.broker_below(JOB_OPTIONS_LEVEL).is_some() =>
-            {
-                "it is a read-only mirror"
-            }
+            // If it is a mirror, the job stands by until the promotion.
             Some(_) => continue,
         };
         return Err(invalid(format!(

@@ -4,7 +4,7 @@ use ottla_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
-use super::cluster_secret::{check_brokers_read_security, in_one_batch};
+use super::cluster_secret::in_one_batch;
 use super::partition_plan::too_large;
 use crate::image::{DelegationToken, MetadataImage};
 use crate::record::{
@@ -48,7 +48,6 @@ impl CreateDelegationToken {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
-        check_brokers_read_security(image)?;
         let CreateDelegationToken { id, token, secret } = self;
         for principal in [&token.owner, &token.requester] {
             let tokens = image.delegation_tokens();

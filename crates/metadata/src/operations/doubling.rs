@@ -6,7 +6,6 @@ use ottla_protocol::extensions::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUES
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
 
-use super::old_brokers::check_brokers_support;
 use super::{
     CreatePartitions, CreatePartitionsOutcome, CreationDefaults, MetadataError,
     PartitionCountIncrease,
@@ -14,7 +13,7 @@ use super::{
 use crate::config::{GrowthConfig, MirrorConfig, uses_growth};
 use crate::doubling::PartitionHold;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
-use crate::record::{ConfigRecord, MetadataRecord, TENANTS_LEVEL};
+use crate::record::{ConfigRecord, MetadataRecord};
 use crate::topic_name::is_internal;
 
 /// A step of a doubling. It has no effect if the topic has changed since the controller looked at it.
@@ -190,23 +189,20 @@ pub(super) fn settle_growth(
     if requested.is_some_and(|wanted| topic.is_none_or(|it| 2 * it.partitions.len() > wanted)) {
         next.remove(REQUESTED_PARTITIONS);
     }
-    if !uses_growth(next) {
-        Ok(())
-    } else if is_internal(name) {
+    if uses_growth(next) && is_internal(name) {
         let text = format!(
             "the internal topic {name} cannot grow: do not set {PARTITIONS_MAX} or the configs that go with it"
         );
-        Err(MetadataError::new(ErrorCode::InvalidConfig, text))
-    } else {
-        check_brokers_support(image, TENANTS_LEVEL, "topics that grow")
+        return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
     }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::machine::{MetadataInput, MetadataReply};
-    use crate::operations::{RegisterBroker, TopicSpec};
+    use crate::operations::TopicSpec;
     use crate::testing::*;
 
     fn growing(name: &str, configs: &[(&str, &str)]) -> TopicSpec {
@@ -260,7 +256,6 @@ mod tests {
     fn a_topic_doubles_once_at_a_time_up_to_its_maximum() {
         let mut harness = cluster(1);
         create_one(&mut harness, growing("t", &[(PARTITIONS_MAX, "15")])).unwrap();
-        assert_eq!(harness.state().record_level(), TENANTS_LEVEL);
         let double = || GrowthStep::Double { keeps_order: true };
         assert!(step(&mut harness, 2, double()));
         assert!(!step(&mut harness, 2, double()) && !step(&mut harness, 4, double()));
@@ -297,19 +292,10 @@ mod tests {
     }
 
     #[test]
-    fn growth_is_rejected_for_internal_topics_and_with_an_old_broker() {
+    fn growth_is_rejected_for_internal_topics() {
         let mut harness = cluster(1);
         let configs = [(PARTITIONS_MAX, "4")];
         let internal = create_one(&mut harness, growing("__consumer_offsets", &configs));
         assert_error_code(internal, ErrorCode::InvalidConfig);
-        let old = RegisterBroker {
-            record_level: TENANTS_LEVEL - 1,
-            ..registration(2)
-        };
-        harness.execute(MetadataInput::RegisterBroker(old));
-        assert_error_code(
-            create_one(&mut harness, growing("t", &configs)),
-            ErrorCode::UnsupportedVersion,
-        );
     }
 }

@@ -6,12 +6,8 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{job_source, job_targets, redrive_topic};
 
 use super::MetadataError;
-use super::old_brokers::check_brokers_support;
-use crate::config::{
-    forwarding_targets, is_strict, key_index_config, needs_jobs_level, needs_lookups_level,
-};
+use crate::config::{forwarding_targets, is_job_topic, key_index_config};
 use crate::image::{Configs, MetadataImage, TopicImage};
-use crate::record::{JOB_OPTIONS_LEVEL, JOBS_LEVEL};
 use crate::topic_name::is_internal;
 
 /// The topics that forward to each other, as they will be after a request.
@@ -22,31 +18,6 @@ pub(super) struct ForwardingPlan<'a> {
     /// The source and a target of each function or push subscription that the request creates or changes.
     planned_jobs: Vec<(String, String)>,
     needs_targets: bool,
-}
-
-/// An error if these configs need brokers that are newer than a registered one.
-pub fn check_brokers_run_jobs(
-    image: &MetadataImage,
-    configs: &Configs,
-) -> Result<(), MetadataError> {
-    if !needs_jobs_level(configs) {
-        return Ok(());
-    }
-    if needs_lookups_level(configs) {
-        return check_brokers_support(
-            image,
-            JOB_OPTIONS_LEVEL,
-            "key indexes, or expected offsets in a tiered topic",
-        );
-    }
-    if is_strict(configs) {
-        return check_brokers_support(image, JOB_OPTIONS_LEVEL, "ottla.expected.offsets=strict");
-    }
-    check_brokers_support(
-        image,
-        JOBS_LEVEL,
-        "delayed delivery, retries and expected offsets",
-    )
 }
 
 /// A key would move to a partition that knows nothing of its earlier records.
@@ -85,9 +56,8 @@ impl<'a> ForwardingPlan<'a> {
 
     /// Adds a topic's next configs to the plan; on an error the plan is unchanged.
     pub(super) fn add(&mut self, topic: &str, next: &Configs) -> Result<(), MetadataError> {
-        check_brokers_run_jobs(self.image, next)?;
         let invalid = |text: String| Err(MetadataError::new(ErrorCode::InvalidConfig, text));
-        if needs_jobs_level(next) && is_internal(topic) {
+        if is_job_topic(next) && is_internal(topic) {
             return invalid(
                 "an internal topic cannot forward its records, or have expected offsets or a key index".to_owned(),
             );

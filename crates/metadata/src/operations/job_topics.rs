@@ -8,13 +8,10 @@ use ottla_protocol::extensions::jobs::{
 
 use super::MetadataError;
 use crate::image::{MetadataImage, ResourceType, TopicImage, WritingJob, stored_bases};
-use crate::record::{ConfigRecord, JOB_OPTIONS_LEVEL, MetadataRecord};
+use crate::record::{ConfigRecord, MetadataRecord};
 
 /// Stores how jobs place their keys, before a change of this topic would give them another rule.
 pub(super) fn keep_placements(image: &MetadataImage, topic: &str) -> Vec<MetadataRecord> {
-    if image.broker_below(JOB_OPTIONS_LEVEL).is_some() {
-        return Vec::new();
-    }
     let jobs = image.writing_jobs();
     let concerned = jobs.filter(|it| it.source == topic || it.targets.contains(&topic));
     let record = |job: WritingJob<'_>| {

@@ -3,20 +3,15 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::extensions::links::{
-    ACCEPT_MISSED_TOMBSTONES, CLUSTER_ID, DELETED_TOPICS, LinkSettings, MIRROR, MIRROR_SOURCE_ID,
-    PREFIX, REGISTRY_URL, SERVERS, SET_ASIDE, WAS_PRIMARY, check_link_name, is_client_setting,
-    is_mirror_config, is_secret,
+    CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS, WAS_PRIMARY,
+    check_link_name, is_client_setting, is_mirror_config, is_secret,
 };
-use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
 
-use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
 use crate::config::{MIRROR_HISTORY, MirrorConfig};
 use crate::image::{Configs, MetadataImage};
-use crate::record::{
-    JOB_OPTIONS_LEVEL, LINKS_LEVEL, MetadataRecord, ProducerIdsRecord, SchemaContextRecord,
-};
+use crate::record::{MetadataRecord, ProducerIdsRecord, SchemaContextRecord};
 use crate::registry::{DEFAULT_CONTEXT, RegistryState};
 use crate::topic_name::is_internal;
 
@@ -30,19 +25,6 @@ const SCHEMA_ID_BLOCK: i32 = 10_000;
 
 fn invalid(text: impl Into<String>) -> MetadataError {
     MetadataError::new(ErrorCode::InvalidConfig, text)
-}
-
-fn check_brokers(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, LINKS_LEVEL, "links and mirrors")
-}
-
-/// An error if a broker would run the jobs of a standby, or could not set a mirror aside.
-pub fn check_brokers_change_roles(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(
-        image,
-        JOB_OPTIONS_LEVEL,
-        "links that copy jobs or set records aside",
-    )
 }
 
 /// Checks the next configs of a link, and completes them. A link is deleted by removing its servers.
@@ -65,14 +47,7 @@ pub(super) fn settle_link(
             )))
         });
     }
-    check_brokers(image)?;
     let differs = |key: &str| current.get(key) != next.get(key);
-    if [DELETED_TOPICS, ACCEPT_MISSED_TOMBSTONES]
-        .iter()
-        .any(|it| next.contains_key(*it))
-    {
-        check_brokers_change_roles(image)?;
-    }
     if let Some(key) = [CLUSTER_ID, PREFIX]
         .into_iter()
         .find(|it| differs(it) && mirror.is_some())
@@ -186,18 +161,10 @@ pub(super) fn settle_mirror(
     };
     keep(MIRROR_HISTORY, next);
     keep(crate::config::BACKUP_SOURCE, next);
-    if next.contains_key(SET_ASIDE) && !current.contains_key(SET_ASIDE) {
-        check_brokers_change_roles(image)?;
-    }
-    // An older replica may not be able to read the batches of a restore.
-    if next.contains_key(RESTORING) && !current.contains_key(RESTORING) {
-        check_brokers(image)?;
-    }
     let Some(link) = link_of(next).filter(|it| Some(it) != link_of(current).as_ref()) else {
         keep(MIRROR_SOURCE_ID, next);
         return Ok(());
     };
-    check_brokers(image)?;
     if let Some(other) = link_of(current) {
         return Err(invalid(format!(
             "topic {topic} is already a mirror of link {other}"
@@ -228,10 +195,9 @@ pub(super) fn mirrored_id(image: &MetadataImage, configs: &Configs) -> Option<To
 mod tests {
     use super::*;
     use crate::image::ResourceType;
-    use crate::machine::MetadataInput;
-    use crate::operations::{KeyChange, RegisterBroker};
-    use crate::record::{ConfigRecord, FUNCTIONS_LEVEL, TENANTS_LEVEL, TopicRecord};
-    use crate::testing::{cluster, registration, topic_id};
+    use crate::operations::KeyChange;
+    use crate::record::{ConfigRecord, TopicRecord};
+    use crate::testing::{cluster, topic_id};
 
     fn configs(text: &str) -> Configs {
         text.split_whitespace()
@@ -281,40 +247,29 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_writes_to_a_mirror_excludes_older_brokers_only_after_the_upgrade() {
-        for (record_level, expected) in [
-            (TENANTS_LEVEL, FUNCTIONS_LEVEL),
-            (JOB_OPTIONS_LEVEL, JOB_OPTIONS_LEVEL),
+    fn a_job_that_writes_to_a_mirror_is_held_by_its_link() {
+        let mut image = cluster(1).state().clone();
+        image.apply(&MetadataRecord::Topic(TopicRecord {
+            name: "out".into(),
+            topic_id: topic_id(1),
+        }));
+        let (topic, job) = (
+            (ResourceType::Topic, "out"),
+            (ResourceType::Group, "ottla.job.f"),
+        );
+        for ((kind, resource), name, value) in [
+            (topic, "ottla.mirror", "dr"),
+            (job, "ottla.function.topic", "in"),
+            (job, "ottla.function.to", "out"),
         ] {
-            let mut harness = cluster(1);
-            harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
-                record_level,
-                ..registration(2)
+            image.apply(&MetadataRecord::Config(ConfigRecord {
+                resource_type: kind.code(),
+                resource_name: resource.into(),
+                name: name.into(),
+                value: Some(value.into()),
             }));
-            let mut image = harness.state().clone();
-            image.apply(&MetadataRecord::Topic(TopicRecord {
-                name: "out".into(),
-                topic_id: topic_id(1),
-            }));
-            let (topic, job) = (
-                (ResourceType::Topic, "out"),
-                (ResourceType::Group, "ottla.job.f"),
-            );
-            for ((kind, resource), name, value) in [
-                (topic, "ottla.mirror", "dr"),
-                (job, "ottla.function.topic", "in"),
-                (job, "ottla.function.to", "out"),
-            ] {
-                image.apply(&MetadataRecord::Config(ConfigRecord {
-                    resource_type: kind.code(),
-                    resource_name: resource.into(),
-                    name: name.into(),
-                    value: Some(value.into()),
-                }));
-            }
-            assert_eq!(image.link_holding_job(job.1), Some("dr"));
-            assert_eq!(image.record_level(), expected);
         }
+        assert_eq!(image.link_holding_job(job.1), Some("dr"));
     }
 
     #[test]

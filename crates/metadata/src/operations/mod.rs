@@ -22,7 +22,6 @@ mod job_topics;
 mod limits;
 mod links;
 mod mutation_quota;
-mod old_brokers;
 mod partition_plan;
 mod producer_ids;
 mod recovery;
@@ -44,19 +43,17 @@ pub use bootstrap::{BootstrapCluster, FoundingUser, is_founding_acl};
 pub use brokers::{AdvanceGeneration, FenceBroker, RegisterBroker, UnregisterBroker};
 pub use client_quotas::{AlterClientQuotas, QuotaAlteration, QuotaOutcome, RequestedEntity};
 pub use clones::{CLONE_CONFIG, CloneSource, GENERATIONS_MAX};
-pub use cluster_secret::{CreateClusterSecret, check_brokers_read_security};
+pub use cluster_secret::CreateClusterSecret;
 pub use create_partitions::{CreatePartitions, CreatePartitionsOutcome, PartitionCountIncrease};
 pub use create_topics::{
     CreateTopicOutcome, CreateTopics, CreatedTopicDescription, ManualAssignment, TopicSpec,
 };
-pub use defined_jobs::check_brokers_run_functions;
 pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDelegationToken};
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
 pub use doubling::{AlterGrowth, GrowthStep};
 pub use error::MetadataError;
-pub use forwarding::check_brokers_run_jobs;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
-pub use links::{LINKED_PRODUCER_IDS_MIN, check_brokers_change_roles};
+pub use links::LINKED_PRODUCER_IDS_MIN;
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};
 pub use producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use recovery::{
@@ -65,7 +62,7 @@ pub use recovery::{
 };
 pub use registry::{
     AlterRegistry, AlterRegistrySettings, DeleteVersions, ImportSchemas, ImportedVersion,
-    RegisterSchema, RegistryChange, RegistryOutcome, check_brokers_read_schemas,
+    RegisterSchema, RegistryChange, RegistryOutcome,
 };
 pub use rejoin::is_set_aside_from;
 pub use replicas::{
@@ -73,12 +70,8 @@ pub use replicas::{
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,
 };
 pub use scram_users::{AlterScramUsers, ScramDeletion, ScramUpsertion, ScramUserOutcome};
-pub use snapshots::{ImageAtOffset, SnapshotStep, check_brokers_read_snapshots};
-pub use tenants::check_brokers_know_tenants;
-pub use tiering::{
-    AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_ownership,
-    check_brokers_read_tiering, newest_broker_epoch,
-};
+pub use snapshots::{ImageAtOffset, SnapshotStep};
+pub use tiering::{AlterStore, DescribeObjectUse, ObjectUse, newest_broker_epoch};
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 pub use voters::SetRaftVoter;
 pub use witnesses::SetWitnesses;

@@ -10,13 +10,12 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::MetadataError;
-use super::old_brokers::too_old;
 use super::replicas::{dismiss_witness, record};
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
 use crate::placement::directory_for;
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, MetadataRecord, ProducerIdsRecord,
-    RECOVERY_LEVEL, RecoveryRecord, SchemaContextRecord,
+    RecoveryRecord, SchemaContextRecord,
 };
 use crate::registry::DEFAULT_CONTEXT;
 
@@ -27,9 +26,6 @@ pub const SCHEMA_IDS_SKIPPED: i32 = 100_000;
 pub const FORCED_LEADERS_PER_REQUEST_MAX: usize = 200;
 
 /// Declares log directories lost, and fences their brokers. Repeating it changes nothing.
-///
-/// The registered record levels are not checked, because a survivor that was upgraded for the recovery has not been able to
-/// register since. Every survivor has shown its version by revoking the directories itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeDirectories {
     pub directories: Vec<Uuid>,
@@ -125,9 +121,6 @@ impl ForceLeaders {
 
 impl ChosenLeader {
     fn decide(&self, image: &MetadataImage) -> Result<PartitionRegistration, MetadataError> {
-        if let Some(old) = image.broker_below(RECOVERY_LEVEL) {
-            return Err(too_old(old, "this recovery"));
-        }
         let outdated = |reason: String| {
             let message = format!("{reason}; check the partition again");
             MetadataError::new(ErrorCode::EligibleLeadersNotAvailable, message)

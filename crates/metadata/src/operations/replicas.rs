@@ -20,7 +20,7 @@ use super::brokers::check_epoch;
 use super::partition_plan::too_large;
 use crate::image::{BalanceMove, LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicImage};
 use crate::placement::directory_for;
-use crate::record::{MetadataRecord, PLACEMENT_LEVEL, PartitionRecord};
+use crate::record::{MetadataRecord, PartitionRecord};
 
 /// Reassigns partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -306,18 +306,7 @@ impl CompleteReassignment {
 }
 
 impl ReportLostReplicas {
-    pub(crate) fn decide(
-        self,
-        image: &MetadataImage,
-    ) -> Result<Vec<MetadataRecord>, MetadataError> {
-        if let Some(old) = image.broker_below(PLACEMENT_LEVEL) {
-            let message = format!(
-                "the replicas of a lost log directory cannot be rebuilt, because the Ottla version of \
-                 broker {} is too old: upgrade that broker",
-                old.id
-            );
-            return Err(MetadataError::new(ErrorCode::UnsupportedVersion, message));
-        }
+    pub(crate) fn decide(self, image: &MetadataImage) -> Vec<MetadataRecord> {
         let lose = |(topic_id, number): (TopicId, i32)| {
             let mut next = image.partition(topic_id, number)?.clone();
             let at = next.replicas.iter().position(|it| *it == self.broker)?;
@@ -325,7 +314,7 @@ impl ReportLostReplicas {
             Some(record(topic_id, number, next))
         };
         let partitions = self.partitions.into_iter().take(PARTITIONS_PER_REQUEST_MAX);
-        Ok(partitions.filter_map(lose).collect())
+        partitions.filter_map(lose).collect()
     }
 }
 

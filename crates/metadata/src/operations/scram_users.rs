@@ -11,7 +11,7 @@ use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
-use super::cluster_secret::{check_brokers_read_security, in_one_batch};
+use super::cluster_secret::in_one_batch;
 use crate::image::{MetadataImage, ScramCredential};
 use crate::record::{
     ClusterSecret, MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
@@ -65,10 +65,8 @@ impl AlterScramUsers {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> (Vec<MetadataRecord>, Vec<ScramUserOutcome>) {
-        let readable = check_brokers_read_security(image);
         let mut users: BTreeMap<String, Result<MetadataRecord, MetadataError>> = BTreeMap::new();
         let mut change = |user: String, decided: Result<MetadataRecord, MetadataError>| {
-            let decided = readable.clone().and(decided);
             match users.entry(user) {
                 Entry::Vacant(first) => _ = first.insert(decided),
                 // The first error of a user stays.

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use ottla_protocol::Offset;
 
 use super::MetadataError;
-use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use crate::image::MetadataImage;
-use crate::record::{LogShorteningRecord, MetadataRecord, SHORTENING_LEVEL, SnapshotRecord};
+use crate::record::{LogShorteningRecord, MetadataRecord, SnapshotRecord};
 
 /// Only the controller itself takes these steps.
 #[derive(Clone, Debug)]
@@ -31,7 +30,6 @@ impl SnapshotStep {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
-        check_brokers_read_snapshots(image)?;
         let records = match self {
             SnapshotStep::Append(record) => vec![MetadataRecord::Snapshot(record)],
             SnapshotStep::AllowShortening if image.allows_shortening() => Vec::new(),
@@ -47,19 +45,12 @@ impl SnapshotStep {
     }
 }
 
-/// An error if a registered broker does not know snapshots. It would skip one, but would not begin a segment with it.
-pub fn check_brokers_read_snapshots(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, SHORTENING_LEVEL, "snapshots of the metadata log")
-}
-
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::ErrorCode;
 
     use super::*;
     use crate::machine::{MetadataInput, MetadataReply};
-    use crate::operations::RegisterBroker;
-    use crate::testing::{MetadataHarness, assert_error_code, cluster, registration};
+    use crate::testing::{MetadataHarness, cluster};
 
     const BEGIN: SnapshotStep = SnapshotStep::Append(SnapshotRecord::Begin { time_ms: 7 });
 
@@ -73,27 +64,13 @@ mod tests {
         }
     }
 
-    fn registers(harness: &mut MetadataHarness, record_level: i16) -> bool {
-        let reply = harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
-            record_level,
-            ..registration(2)
-        }));
-        matches!(reply, MetadataReply::RegisterBroker(Ok(_)))
-    }
-
     #[test]
-    fn an_older_broker_can_return_after_a_snapshot_but_not_once_the_log_may_be_shortened() {
+    fn shortening_is_allowed_by_a_single_record() {
         let mut harness = cluster(2);
         let begun = take(&mut harness, BEGIN).unwrap();
         assert_eq!(*begun.image, *harness.state());
-        assert!(registers(&mut harness, SHORTENING_LEVEL - 1));
-        for step in [BEGIN, SnapshotStep::AllowShortening] {
-            assert_error_code(take(&mut harness, step), ErrorCode::UnsupportedVersion);
-        }
-        assert!(registers(&mut harness, SHORTENING_LEVEL));
         let allowed = take(&mut harness, SnapshotStep::AllowShortening).unwrap();
-        assert_eq!(allowed.offset, begun.offset.plus(3));
-        assert!(!registers(&mut harness, SHORTENING_LEVEL - 1));
+        assert_eq!(allowed.offset, begun.offset.plus(1));
         for _ in 0..2 {
             let again = take(&mut harness, SnapshotStep::AllowShortening).unwrap();
             assert_eq!(again.offset, allowed.offset.next());

@@ -6,11 +6,9 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::tenants::{KEEP_RESOURCES, PREFIXES};
 
 use super::MetadataError;
-use super::old_brokers::check_brokers_support;
 use crate::acl::ResourceType;
 use crate::config::is_true;
 use crate::image::{Configs, MetadataImage};
-use crate::record::TENANTS_LEVEL;
 use crate::tenant::{COUNTED_LIMITS, Tenant, Tenants, check_tenant, counts};
 
 /// It includes namespaces.
@@ -21,11 +19,6 @@ const NAMESPACES_MAX: usize = 100;
 pub(super) struct TenantPlan<'a> {
     image: &'a MetadataImage,
     tenants: Tenants,
-}
-
-/// An error if a registered broker is too old for tenants.
-pub fn check_brokers_know_tenants(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, TENANTS_LEVEL, "tenants and rules for topics")
 }
 
 impl<'a> TenantPlan<'a> {
@@ -41,10 +34,7 @@ impl<'a> TenantPlan<'a> {
         let keeps_resources = is_true(next.remove(KEEP_RESOURCES));
         let configs = Arc::new(next.clone());
         let checked = match (self.tenants.get(name), Tenant::read(name, &configs)) {
-            (_, Some(new)) => {
-                check_brokers_know_tenants(self.image)?;
-                check_tenant(name, next).and_then(|()| self.check_place(&new))
-            }
+            (_, Some(new)) => check_tenant(name, next).and_then(|()| self.check_place(&new)),
             (Some(old), None) => {
                 next.clear();
                 self.check_deletion(old, keeps_resources)

@@ -8,16 +8,14 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::clones::GENERATIONS_MAX;
-use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use super::topic_plan::TopicPlan;
 use super::{CreationDefaults, MetadataError, TopicSpec};
 use crate::config::{BACKUP_SOURCE, InvalidConfig, TopicConfig};
 use crate::image::{MetadataImage, ResourceType, TopicImage, TopicOrigin};
 use crate::record::{
-    BACKUPS_LEVEL, ConfigRecord, MetadataRecord, RECOVERY_LEVEL, StoreBackupsRecord,
-    StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord, TIERING_LEVEL,
-    TopicOriginRecord, decode,
+    ConfigRecord, MetadataRecord, StoreBackupsRecord, StoreOwnershipRecord, StoreProof, StoreState,
+    StoreStateRecord, TopicOriginRecord, decode,
 };
 use crate::topic_name::is_internal;
 
@@ -64,7 +62,6 @@ impl AlterStore {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
-        check_brokers_read_tiering(image)?;
         let ownership = image.store_ownership();
         let records = match self {
             AlterStore::SetState(state) if state <= image.store_state() => Vec::new(),
@@ -130,13 +127,13 @@ impl AlterStore {
                     })
                 }));
                 if let Some(source) = backup_source {
-                    records.extend(begin_backups(image)?);
+                    records.extend(begin_backups(image));
                     records.push(source_record(&topic.name, Some(source)));
                     records.extend(job_pause(&topic));
                 }
                 records
             }
-            AlterStore::BeginBackups => Vec::from_iter(begin_backups(image)?),
+            AlterStore::BeginBackups => Vec::from_iter(begin_backups(image)),
             AlterStore::FinishRestore(id) => {
                 let restored = image.backup_restores().filter(|it| it.0.id == id);
                 Vec::from_iter(restored.map(|it| source_record(&it.0.name, None)))
@@ -152,9 +149,8 @@ impl AlterStore {
     }
 }
 
-fn begin_backups(image: &MetadataImage) -> Result<Option<MetadataRecord>, MetadataError> {
-    check_brokers_support(image, BACKUPS_LEVEL, "backups in the object store")?;
-    Ok((!image.has_used_backups()).then_some(MetadataRecord::StoreBackups(StoreBackupsRecord)))
+fn begin_backups(image: &MetadataImage) -> Option<MetadataRecord> {
+    (!image.has_used_backups()).then_some(MetadataRecord::StoreBackups(StoreBackupsRecord))
 }
 
 fn source_record(topic: &str, source: Option<TopicId>) -> MetadataRecord {
@@ -206,7 +202,6 @@ fn set_ownership(
     is_paused: bool,
     proof: Option<StoreProof>,
 ) -> Result<Vec<MetadataRecord>, MetadataError> {
-    check_brokers_read_ownership(image)?;
     if image.store_state() == StoreState::Restoring {
         return Err(invalid("the cluster is being restored"));
     }
@@ -266,26 +261,15 @@ impl DescribeObjectUse {
     }
 }
 
-/// An error if a registered broker would stop at the records and frames of [`TIERING_LEVEL`].
-pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, TIERING_LEVEL, "tiered storage and clones")
-}
-
-/// An error if a registered broker does not know proofs of ownership and the `ottla store` commands.
-pub fn check_brokers_read_ownership(image: &MetadataImage) -> Result<(), MetadataError> {
-    check_brokers_support(image, RECOVERY_LEVEL, "the `ottla store` commands")
-}
-
 /// Whether a topic may get a configuration. `before` is the topic as it is, or the source of a clone.
 pub(super) fn check_tiering(
-    image: &MetadataImage,
     name: &str,
     before: Option<&TopicImage>,
     next: &TopicConfig,
 ) -> Result<(), MetadataError> {
     let reason = if next.remote_storage_enable {
         if !is_internal(name) {
-            return check_brokers_read_tiering(image);
+            return Ok(());
         }
         "internal topics cannot have remote.storage.enable=true"
     } else {
@@ -303,38 +287,8 @@ pub(super) fn check_tiering(
 mod tests {
     use super::*;
     use crate::machine::{MetadataInput, MetadataReply};
-    use crate::operations::RegisterBroker;
-    use crate::record::{ConfigRecord, REGISTRY_LEVEL, RemoveTopicRecord, TopicRecord};
-    use crate::testing::{MetadataHarness, cluster, registration, topic_id};
-
-    #[test]
-    fn older_brokers_and_a_store_exclude_each_other() {
-        let older = || {
-            MetadataInput::RegisterBroker(RegisterBroker {
-                record_level: REGISTRY_LEVEL,
-                ..registration(2)
-            })
-        };
-        let claim = || MetadataInput::AlterStore(AlterStore::SetState(StoreState::Claimed));
-        let mut mixed = cluster(1);
-        assert!(matches!(
-            mixed.execute(older()),
-            MetadataReply::RegisterBroker(Ok(_))
-        ));
-        assert!(matches!(
-            mixed.execute(claim()),
-            MetadataReply::AlterStore(Err(_))
-        ));
-        let mut upgraded = cluster(1);
-        assert!(matches!(
-            upgraded.execute(claim()),
-            MetadataReply::AlterStore(Ok(()))
-        ));
-        assert!(matches!(
-            upgraded.execute(older()),
-            MetadataReply::RegisterBroker(Err(_))
-        ));
-    }
+    use crate::record::{ConfigRecord, RemoveTopicRecord, TopicRecord};
+    use crate::testing::{MetadataHarness, cluster, topic_id};
 
     fn is_accepted(harness: &mut MetadataHarness, change: AlterStore) -> bool {
         harness.execute(MetadataInput::AlterStore(change)) == MetadataReply::AlterStore(Ok(()))
@@ -378,28 +332,11 @@ mod tests {
                 .brokers()
                 .all(|broker| broker.epoch <= proof.broker_epoch)
         );
-        assert_eq!(image.record_level(), RECOVERY_LEVEL);
         let mut replayed = MetadataImage::default();
         image
             .to_records()
             .for_each(|record| replayed.apply(&record));
         assert_eq!(replayed.store_ownership(), image.store_ownership());
-    }
-
-    #[test]
-    fn there_is_no_proof_and_no_pause_while_a_broker_is_older() {
-        let mut mixed = cluster(1);
-        mixed.execute(MetadataInput::RegisterBroker(RegisterBroker {
-            record_level: TIERING_LEVEL,
-            ..registration(2)
-        }));
-        assert!(is_accepted(
-            &mut mixed,
-            AlterStore::SetState(StoreState::Claimed)
-        ));
-        assert!(!is_accepted(&mut mixed, advance(0, 1)));
-        assert!(!is_accepted(&mut mixed, AlterStore::SetPaused(true)));
-        assert_eq!(mixed.state().record_level(), TIERING_LEVEL);
     }
 
     #[test]

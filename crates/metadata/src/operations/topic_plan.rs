@@ -200,7 +200,7 @@ impl<'a> TopicPlan<'a> {
         let configs = with_fixed_configs(&topic.name, configs);
         if !configs.is_empty() {
             let config = self.defaults.configs.validate(&configs)?;
-            check_tiering(self.image, &topic.name, source, &config)?;
+            check_tiering(&topic.name, source, &config)?;
         }
         Ok(configs)
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::replicas::{PARTITIONS_PER_REQUEST_MAX, record};
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage, Witness};
 use crate::placement::directory_for;
-use crate::record::{MetadataRecord, PLACEMENT_LEVEL};
+use crate::record::MetadataRecord;
 
 /// Sets the broker that is to be the witness of each of these partitions, or none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +26,6 @@ impl SetWitnesses {
         image: &MetadataImage,
         is_wanted: impl Fn(&TopicImage, &PartitionRegistration) -> bool,
     ) -> SetWitnesses {
-        let are_known = image.broker_below(PLACEMENT_LEVEL).is_none();
         let hosts = image.brokers().filter(|it| {
             it.is_active() && !image.is_cordoned(it.id) && it.id.witness().is_witness()
         });
@@ -45,8 +44,7 @@ impl SetWitnesses {
         }
         let changes = all().filter(|it| !it.2.is_changing_replicas()).filter_map(
             |(topic, number, partition)| {
-                let needs_one =
-                    are_known && partition.replicas.len() == 2 && is_wanted(topic, partition);
+                let needs_one = partition.replicas.len() == 2 && is_wanted(topic, partition);
                 let wanted = needs_one
                     .then(|| choose(image, partition, &mut counts))
                     .flatten();

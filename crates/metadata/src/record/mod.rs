@@ -41,11 +41,7 @@ pub use config::ConfigRecord;
 pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
-pub use level::{
-    BACKUPS_LEVEL, FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL,
-    RECORD_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL,
-    TIERING_LEVEL,
-};
+pub use level::{RECORD_LEVEL, RECORD_LEVEL_MIN};
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
 pub use recovery::RecoveryRecord;

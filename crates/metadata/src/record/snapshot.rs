@@ -25,7 +25,7 @@ const END: i8 = 2;
 /// The most bytes that the length of a record in a part takes.
 const LENGTH_BYTES_MAX: usize = 5;
 
-/// One record of a snapshot. It is alone in a control batch, so older programs skip it.
+/// One record of a snapshot. It is alone in a control batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotRecord {
     /// The snapshot has the image at the offset of this record.
@@ -54,7 +54,7 @@ pub struct SnapshotSummary {
     pub size_bytes: u64,
 }
 
-/// Allows the records before a snapshot to be deleted. An older program could not read the log afterwards.
+/// Allows the records before a snapshot to be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogShorteningRecord;
 

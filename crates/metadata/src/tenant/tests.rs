@@ -6,12 +6,11 @@ use crate::acl::{AclEntry, AclFilter, AclHost, Operation, PatternType, Permissio
 use crate::image::{self, ConfigResourceId, Configs, MetadataImage};
 use crate::machine::{MetadataInput, MetadataReply};
 use crate::operations::{
-    AlterConfigs, ConfigAlteration, DeleteAcls, KeyChange, MetadataError, RegisterBroker,
-    ResourceChange,
+    AlterConfigs, ConfigAlteration, DeleteAcls, KeyChange, MetadataError, ResourceChange,
 };
-use crate::record::{AccessControlEntryRecord, MetadataRecord, TENANTS_LEVEL};
+use crate::record::{AccessControlEntryRecord, MetadataRecord};
 use crate::testing::{
-    MetadataHarness, assert_error_code, cluster, create, create_topics, new_topic, registration,
+    MetadataHarness, assert_error_code, cluster, create, create_topics, new_topic,
 };
 
 /// Reads `NAME=VALUE` pairs that are separated by spaces.
@@ -293,28 +292,12 @@ fn a_tenant_keeps_the_prefixes_of_its_namespaces() {
 }
 
 #[test]
-fn tenants_and_older_brokers_exclude_each_other() {
-    let older = || {
-        MetadataInput::RegisterBroker(RegisterBroker {
-            record_level: TENANTS_LEVEL - 1,
-            ..registration(2)
-        })
-    };
-    let mut harness = three_tenants();
-    assert!(matches!(
-        harness.execute(older()),
-        MetadataReply::RegisterBroker(Err(_))
-    ));
+fn tenants_are_restored_from_their_records() {
+    let harness = three_tenants();
     let mut restored = MetadataImage::default();
     harness
         .state()
         .to_records()
         .for_each(|it| restored.apply(&it));
     assert_eq!(restored.tenants(), harness.state().tenants());
-    let mut harness = cluster(1);
-    harness.execute(older());
-    assert_error_code(
-        define(&mut harness, "acme", ""),
-        ErrorCode::UnsupportedVersion,
-    );
 }

@@ -415,10 +415,6 @@ const COMPACTION: &[MetricDefinition] = &[
         "ottla_log_cleaner_dirtiest_ratio",
         "Highest uncompacted fraction of any compacted log, from 0 to 1.",
     ),
-    gauge(
-        "ottla_log_cleaner_dirtiest_percent",
-        "Highest uncompacted percentage of any compacted log. Superseded by ottla_log_cleaner_dirtiest_ratio.",
-    ),
 ];
 
 const HTTP: &[MetricDefinition] = &[

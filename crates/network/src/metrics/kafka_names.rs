@@ -109,6 +109,6 @@ pub const KAFKA_NAMES: &[KafkaName] = &[
 /// Repeats the metrics that are on the page under Kafka's names.
 pub fn write_kafka_names(page: &mut MetricsPage) {
     for name in KAFKA_NAMES {
-        page.repeat(name.kafka, name.own, "Kafka's name", name.label);
+        page.repeat(name.kafka, name.own, name.label);
     }
 }

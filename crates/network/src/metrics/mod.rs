@@ -3,10 +3,9 @@
 //! Reading order: `counter` and `histogram` (updated while requests are handled), `requests`, `fetches`, `network` and
 //! `throttling`
 //! (the metrics built from them), `registry` (all metrics, and the gauges that are computed at a scrape), `page` (the
-//! text format), `catalog` (name, type, labels and meaning of each metric), `aliases` (old names),
+//! text format), `catalog` (name, type, labels and meaning of each metric),
 //! `kafka_names`.
 
-mod aliases;
 mod catalog;
 mod connections;
 mod counter;
@@ -24,7 +23,6 @@ mod throttling;
 
 pub mod exposition;
 
-pub use aliases::ALIASES;
 pub use catalog::{MetricDefinition, SECTIONS};
 pub use connections::ClientConnections;
 pub(crate) use connections::ListedConnection;

@@ -121,19 +121,8 @@ impl MetricsPage {
         self.family(name).histogram(&[], snapshot);
     }
 
-    /// Repeats a metric under another name, if it is on the page.
-    pub(super) fn alias(&mut self, alias: &'static str, name: &str) {
-        self.repeat(alias, name, "Old name", None);
-    }
-
-    /// The same, perhaps with another name for the first label. `what` is for the help text.
-    pub(super) fn repeat(
-        &mut self,
-        alias: &'static str,
-        name: &str,
-        what: &str,
-        label: Option<(&str, &str)>,
-    ) {
+    /// Repeats a metric under Kafka's name, if it is on the page, perhaps with another name for the first label.
+    pub(super) fn repeat(&mut self, alias: &'static str, name: &str, label: Option<(&str, &str)>) {
         // Labels cannot contain this: their line breaks are escaped.
         let Some(before) = self.text.find(&format!("\n# TYPE {name} ")) else {
             return;
@@ -148,7 +137,7 @@ impl MetricsPage {
             None => line.replacen(name, alias, 1),
         };
         let lines: Vec<_> = lines.map(rename).collect();
-        self.line(format_args!("# HELP {alias} {what} of {name}."));
+        self.line(format_args!("# HELP {alias} Kafka's name of {name}."));
         lines.iter().for_each(|line| self.line(line));
     }
 
@@ -330,18 +319,18 @@ mod tests {
             .sample(&[("x", "\n# TYPE a_total "), ("y", "")], 1)
             .sample(&[("x", "b"), ("y", "")], 2);
         page.start_family(&THINGS).sample(&[], 3);
-        page.alias("d", "b");
-        page.alias("e_total", "a_total");
-        page.alias("f_total", "no_total");
+        page.repeat("d", "b", None);
+        page.repeat("e_total", "a_total", None);
+        page.repeat("f_total", "no_total", None);
         let text = page.into_text();
         let (_, aliases) = text.split_once("a_total 3\n").unwrap();
         assert_eq!(
             aliases,
-            "# HELP d Old name of b.\n\
+            "# HELP d Kafka's name of b.\n\
              # TYPE d gauge\n\
              d{x=\"\\n# TYPE a_total \",y=\"\"} 1\n\
              d{x=\"b\",y=\"\"} 2\n\
-             # HELP e_total Old name of a_total.\n\
+             # HELP e_total Kafka's name of a_total.\n\
              # TYPE e_total counter\n\
              e_total 3\n"
         );

@@ -4,7 +4,6 @@ use std::fmt;
 
 use parking_lot::Mutex;
 
-use super::aliases;
 use super::fetches::FetchMetrics;
 use super::history::MetricHistory;
 use super::http::HttpMetrics;
@@ -53,9 +52,7 @@ impl Metrics {
     }
 
     pub(crate) fn render_filtered(&self, filter: Option<super::SeriesFilter>) -> String {
-        let mut page = self.fill(MetricsPage::filtered(filter));
-        aliases::write(&mut page);
-        page.into_text()
+        self.fill(MetricsPage::filtered(filter)).into_text()
     }
 
     /// Adds the current values to the history. It leaves out the other metrics, which can have thousands of series.

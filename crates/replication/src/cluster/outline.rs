@@ -6,8 +6,6 @@
 //! | 0 | A replica that has caught up | The outline |
 //! | 1 | The leader | The outline |
 //! | 2 | The leader | The last stable offset, as a big-endian int64 |
-//!
-//! An older broker treats 2 like 0. An outline is always longer than an offset.
 
 use std::time::Duration;
 
@@ -25,8 +23,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const STABLE_OFFSET_REQUEST: u8 = 2;
 
 impl Cluster {
-    /// The highest offset at which a clone of the partition can end, which is its leader's last stable offset. A leader
-    /// that is too old to report it sets no limit. `None` if no leader responds.
+    /// The highest offset at which a clone of the partition can end, which is its leader's last stable offset.
+    /// `None` if no leader responds.
     pub async fn clone_end_max(&self, group: u64) -> Option<Offset> {
         let node = self.leader(group)?.node;
         if node == self.me() {
@@ -35,8 +33,7 @@ impl Cluster {
         let response = self
             .send_outline_request(node, group, STABLE_OFFSET_REQUEST)
             .await?;
-        let offset = <[u8; 8]>::try_from(&response[..]);
-        Some(Offset(offset.map_or(i64::MAX, i64::from_be_bytes)))
+        Some(Offset(i64::from_be_bytes(response[..].try_into().ok()?)))
     }
 
     /// The outline with all that was committed before the call.

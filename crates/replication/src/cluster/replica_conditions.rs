@@ -3,8 +3,7 @@
 //! Each broker reports its own replicas to all others, whenever the list changes. A broker without such replicas sends
 //! nothing. The reports are hints for choosing leaders and for Metadata responses; safety never depends on them.
 //!
-//! A report is a heartbeat request for the group [`REPORT_GROUP`], because older brokers close the connection on a new
-//! kind of request. They reject this body as a malformed heartbeat instead. Big-endian:
+//! A report is a heartbeat request for the group [`REPORT_GROUP`]. Big-endian:
 //!
 //! | bytes | field |
 //! |---|---|

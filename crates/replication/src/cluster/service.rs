@@ -159,7 +159,7 @@ impl Cluster {
     /// A connection to another broker for the Kafka requests of a client that this one acts for.
     ///
     /// # Errors
-    /// The broker is not known, cannot be reached, or is too old to accept it.
+    /// The broker is not known, or cannot be reached.
     pub async fn open_client_stream(&self, node: NodeId) -> io::Result<PeerStream> {
         self.endpoint().open_client_stream(node).await
     }

@@ -174,10 +174,7 @@ impl Cluster {
             return;
         };
         let asked = link.request(PeerRequestKind::Heartbeat, REPORT_GROUP, vec![body]);
-        // An older broker rejects the report, and would do so again.
-        if let Some(Ok(_) | Err(PeerConnectionError::Rejected(_))) =
-            self.wait_for_peer(node, asked).await
-        {
+        if let Some(Ok(_)) = self.wait_for_peer(node, asked).await {
             heartbeats.reported_version = version;
         }
     }

@@ -67,8 +67,6 @@ struct ClusterHarness {
     clocks: BTreeMap<i32, Arc<SuspendableClock>>,
     nodes: BTreeMap<i32, TestBroker>,
     groups: u64,
-    /// The brokers whose handshake is that of release 0.2.0.
-    earlier_releases: Vec<i32>,
 }
 
 impl ClusterHarness {
@@ -81,7 +79,6 @@ impl ClusterHarness {
             clocks: ALL.map(|id| (id, Arc::default())).into(),
             nodes: BTreeMap::new(),
             groups,
-            earlier_releases: Vec::new(),
         };
         let mut listeners = BTreeMap::new();
         for id in ALL {
@@ -108,10 +105,7 @@ impl ClusterHarness {
                 cluster_id: "harness".into(),
                 node: NodeId(id),
                 directory: self.keys[&id].directory,
-                incarnation: match Uuid::new_v4() {
-                    random if self.earlier_releases.contains(&id) => random,
-                    random => BrokerIdentity::new_incarnation(random.into_bytes()),
-                },
+                incarnation: BrokerIdentity::new_incarnation(Uuid::new_v4().into_bytes()),
             },
             security: Arc::default(),
             timing: ClusterTiming::default(),

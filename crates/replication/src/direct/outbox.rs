@@ -67,7 +67,7 @@ struct SentBundle {
 }
 
 impl Outboxes {
-    /// Returns `None` if the broker is not connected, or is too old for bundles.
+    /// Returns `None` if the broker is not connected.
     pub(super) fn of(
         &self,
         cluster: &Arc<Cluster>,
@@ -125,7 +125,7 @@ fn connection(cluster: &Cluster, node: NodeId, directory: Uuid) -> Option<Arc<Pe
     let link = cluster
         .endpoint()
         .connection_to(node, directory, Channel::Data);
-    link.filter(|it| it.accepts_bundles())
+    link.filter(|it| it.remote().is_some())
 }
 
 impl Outbox {

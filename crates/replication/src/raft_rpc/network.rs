@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
+use futures::{FutureExt, Stream, StreamExt, stream};
 use openraft::alias::SnapshotOf;
 use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -27,7 +27,7 @@ use uuid::Uuid;
 use super::commit_delay::delay_commits;
 use super::detached::DetachedHeartbeats;
 use super::retry::RetryDelays;
-use super::shorten::{FollowerLimit, shorten_requests};
+use super::shorten::shorten_requests;
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::gaps::end_of;
 use crate::lease::LeaseTracker;
@@ -71,7 +71,6 @@ pub(crate) struct RaftPeerClient {
     directory: DirectoryId,
     /// [`Channel::Control`] in a client for heartbeats.
     channel: Channel,
-    limit: FollowerLimit,
     /// Only a client for heartbeats has this.
     detached: Option<Arc<DetachedHeartbeats>>,
 }
@@ -97,7 +96,6 @@ impl RaftPeerClient {
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
-            limit: FollowerLimit::default(),
             detached: None,
         }
     }
@@ -302,7 +300,6 @@ impl RaftNetworkFactory<TypeConfig> for RaftPeerClient {
                 .filter(|_| !NodeId(target.0).is_witness()),
             target: NodeId(target.0),
             directory: *node,
-            limit: FollowerLimit::default(),
             ..self.clone()
         }
     }
@@ -445,18 +442,16 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         }
         let (link, network) = (self.link(self.channel), &*self);
         let input = input.map(|it| network.without_known_entries(it));
-        let sent = delay_commits(shorten_requests(input, &network.limit)).then(move |request| {
+        let sent = delay_commits(shorten_requests(input)).then(move |request| {
             let link = link.clone();
             async move { network.send_append(&*link?, request).await }
         });
         let responses = sent
             .map(|sent| async {
                 let (sent, response) = sent?;
-                let response = response.inspect_ok(|it| network.limit.learn_from(it));
                 sent.wait_for_response(response).await
             })
             .buffered(IN_FLIGHT_MAX)
-            .inspect_err(|_| network.limit.forget())
             .boxed();
         std::future::ready(Ok(responses)).boxed()
     }

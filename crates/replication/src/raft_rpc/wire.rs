@@ -6,7 +6,7 @@
 //! | vote | 4 term, 4 node voted for, 1 whether it is known to lead |
 //! | id | 4 term, 8 index |
 //! | append request | vote, ? id before the first entry, ? id committed, then the entries' frames as in the log, one after the other |
-//! | append response | 0 success; or 2: the logs conflict; or 3, a higher vote. Then 1 whether a request may cover any number of indexes, which releases up to 0.2.0 neither send nor read |
+//! | append response | 0 success; or 2: the logs conflict; or 3, a higher vote. Then the byte 1, without which a leader of release 0.3.0 sends long gaps in pieces |
 //! | vote or pre-vote request | vote, ? id of the candidate's last entry, 1 whether it is a leadership transfer |
 //! | vote response | vote, 1 whether granted, ? id of the voter's last entry |
 //! | snapshot request | vote, the segment boundary as stored in the log directory |
@@ -226,19 +226,10 @@ pub(super) fn encode_append_response(response: &AppendResponse) -> Bytes {
 }
 
 pub(super) fn decode_append_response(mut from: Bytes) -> DecodeResult<AppendResponse> {
-    get_append_response(&mut from)
-}
-
-/// Whether the sender of this append response accepts requests that cover any number of indexes.
-pub(super) fn accepts_long_requests(mut response: Bytes) -> bool {
-    get_append_response(&mut response).is_ok() && get_bool(&mut response) == Ok(true)
-}
-
-fn get_append_response(from: &mut Bytes) -> DecodeResult<AppendResponse> {
     Ok(match from.try_get_u8()? {
         0 => AppendResponse::Success,
         2 => AppendResponse::Conflict,
-        3 => AppendResponse::HigherVote(get_vote(from)?),
+        3 => AppendResponse::HigherVote(get_vote(&mut from)?),
         _ => return Err(MalformedMessage),
     })
 }

@@ -16,7 +16,7 @@ use super::endpoint::Endpoint;
 use super::frame::HEAD_BYTES_MAX;
 use super::frame_reader::PeerFrameReader;
 use super::handshake::{
-    Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, send,
+    Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, TOO_OLD, send,
 };
 use super::inbound::{InboundConnection, PeerRequestHandler};
 use super::limits::{ACCEPT_TIMEOUT, HANDSHAKE_BYTES_MAX};
@@ -191,16 +191,16 @@ async fn accept_handshake(
         return None;
     };
     let responding = respond_to_hello(endpoint, &hello, &mut read, &mut write);
-    let (status, details) = timeout(step_timeout, responding).await.ok()??;
-    if status != HandshakeStatus::Accepted {
-        drop((read, write));
-        report_rejection(endpoint, peer, &hello, status).await;
-        return None;
-    }
+    let details = match timeout(step_timeout, responding).await.ok()?? {
+        Ok(details) => details,
+        Err(status) => {
+            drop((read, write));
+            report_rejection(endpoint, peer, &hello, status).await;
+            return None;
+        }
+    };
     endpoint.admission().note_directory(&hello.from);
-    if let Some(details) = &details {
-        endpoint.admission().note_address(hello.from.node, details);
-    }
+    endpoint.admission().note_address(hello.from.node, &details);
     read.set_frame_bytes_max(frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
     Some(InboundConnection {
         channel: hello.channel,
@@ -211,34 +211,33 @@ async fn accept_handshake(
     })
 }
 
-/// Completes the handshake. Returns its result and the caller's details, or `None` if the connection fails.
+/// Completes the handshake. Returns the caller's details or why it is rejected, or `None` if the connection fails.
 async fn respond_to_hello(
     endpoint: &Endpoint,
     hello: &HandshakeRequest,
     read: &mut PeerFrameReader<ReadHalf<PeerStream>>,
     write: &mut WriteHalf<PeerStream>,
-) -> Option<(HandshakeStatus, Option<HandshakeDetails>)> {
+) -> Option<Result<HandshakeDetails, HandshakeStatus>> {
     let from = endpoint.me().clone();
-    let mut status = hello.check_receiver(&from);
-    let is_right_receiver = status == HandshakeStatus::Accepted;
-    let has_details = is_right_receiver && from.sends_details() && hello.from.sends_details();
-    if is_right_receiver && !has_details {
-        status = endpoint.check_caller(&hello.from, None);
-    }
+    let status = hello.check_receiver(&from);
     send(write, &HandshakeResponse { status, from }.encode())
         .await
         .ok()?;
-    if !has_details {
-        return Some((status, None));
+    if status != HandshakeStatus::Accepted {
+        return Some(Err(status));
     }
     let details = HandshakeDetails::decode(&read.next().await.ok()??)?;
-    let status = endpoint.check_caller(&hello.from, Some(&details));
+    let status = endpoint.check_caller(&hello.from, &details);
     let own = HandshakeDetails {
         status,
         ..endpoint.admission().own_details()
     };
     send(write, &own.encode()).await.ok()?;
-    Some((status, Some(details)))
+    Some(
+        (status == HandshakeStatus::Accepted)
+            .then_some(details)
+            .ok_or(status),
+    )
 }
 
 async fn report_rejection(
@@ -270,6 +269,7 @@ async fn report_rejection(
             "a broker with the same node.id and a copy of the same log directory is already running. Stop \
              the copy"
         }
+        HandshakeStatus::TooOld => TOO_OLD,
         HandshakeStatus::Accepted | HandshakeStatus::NoCluster => "",
     };
     let admission = endpoint.admission();

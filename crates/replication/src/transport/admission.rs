@@ -39,15 +39,16 @@ pub struct RegisteredStart {
 }
 
 impl RegisteredStart {
-    /// Whether a broker runs on an older copy of the log directory. An older program sends no generations.
-    fn is_newer_than(&self, found: &BrokerIdentity, history: Option<&GenerationHistory>) -> bool {
+    /// Whether a broker runs on an older copy of the log directory.
+    fn is_newer_than(&self, found: &BrokerIdentity, history: &GenerationHistory) -> bool {
         if self.directory != found.directory || self.incarnation == found.incarnation {
             return false;
         }
-        let history = history.filter(|_| !PlantedBug::RejectedStartAdvances.is_active());
-        let generations = self.generation.zip(history);
+        let generation = self
+            .generation
+            .filter(|_| !PlantedBug::RejectedStartAdvances.is_active());
         (self.starts != 0 && self.starts >= found.starts)
-            || generations.is_some_and(|(known, history)| !history.includes(known))
+            || generation.is_some_and(|known| !history.includes(known))
     }
 }
 
@@ -162,18 +163,19 @@ impl Admission {
         self.state.lock().starts.get(&node).copied()
     }
 
-    /// Checks that a peer's log directory is neither revoked nor an old copy.
+    /// Checks that a peer is recent enough, and that its log directory is neither revoked nor an old copy.
     pub(super) fn check(
         &self,
         peer: &BrokerIdentity,
-        details: Option<&HandshakeDetails>,
+        details: &HandshakeDetails,
     ) -> HandshakeStatus {
         let state = self.state.lock();
-        let history = details.map(|it| &it.generations);
         let latest = state.starts.get(&peer.node);
-        if state.revoked.contains(&peer.directory) {
+        if !details.accepts_bundles {
+            HandshakeStatus::TooOld
+        } else if state.revoked.contains(&peer.directory) {
             HandshakeStatus::Revoked
-        } else if latest.is_some_and(|it| it.is_newer_than(peer, history)) {
+        } else if latest.is_some_and(|it| it.is_newer_than(peer, &details.generations)) {
             HandshakeStatus::OlderDirectory
         } else {
             HandshakeStatus::Accepted
@@ -181,11 +183,7 @@ impl Admission {
     }
 
     /// Resolves when this broker learns that it should not have accepted a connected peer.
-    pub(super) async fn until_rejected(
-        &self,
-        peer: &BrokerIdentity,
-        details: Option<&HandshakeDetails>,
-    ) {
+    pub(super) async fn until_rejected(&self, peer: &BrokerIdentity, details: &HandshakeDetails) {
         let mut knowledge = self.knowledge.subscribe();
         while self.check(peer, details) == HandshakeStatus::Accepted {
             // The sender lives as long as this call.
@@ -295,9 +293,10 @@ mod tests {
     }
 
     #[test]
-    fn an_older_program_is_checked_by_its_start_count() {
+    fn a_directory_without_a_generation_is_checked_by_its_start_count() {
+        let details = Admission::default().own_details();
         let check = |directory, starts, incarnation| {
-            knowing(directory, starts, incarnation, Some(7)).check(&caller(), None)
+            knowing(directory, starts, incarnation, None).check(&caller(), &details)
         };
         // It has restarted, is still running, or the latest start was on another directory.
         assert_eq!(check(3, 4, 9), HandshakeStatus::Accepted);
@@ -311,9 +310,9 @@ mod tests {
 
     #[test]
     fn a_higher_start_count_does_not_make_a_copy_current() {
-        let mut details = HandshakeDetails::default();
+        let mut details = Admission::default().own_details();
         details.generations.propose(7);
-        let check = |id| knowing(3, 4, 9, Some(id)).check(&caller(), Some(&details));
+        let check = |id| knowing(3, 4, 9, Some(id)).check(&caller(), &details);
         assert_eq!(check(7), HandshakeStatus::Accepted);
         assert_eq!(check(8), HandshakeStatus::OlderDirectory);
     }
@@ -321,7 +320,8 @@ mod tests {
     #[tokio::test]
     async fn a_connected_peer_is_rejected_when_its_directory_is_revoked() {
         let (admission, peer) = (knowing(3, 5, 4, None), caller());
-        let rejected = admission.until_rejected(&peer, None);
+        let details = admission.own_details();
+        let rejected = admission.until_rejected(&peer, &details);
         tokio::pin!(rejected);
         assert!(futures::poll!(&mut rejected).is_pending());
         admission.revoke([peer.directory]);

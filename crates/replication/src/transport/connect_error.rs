@@ -7,6 +7,8 @@ use ottla_protocol::types::NodeId;
 use ottla_security::tls::peer::PeerTlsFailure;
 use uuid::Uuid;
 
+use super::handshake::TOO_OLD;
+
 /// Why connecting to a peer failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PeerConnectError {
@@ -26,6 +28,8 @@ pub(super) enum PeerConnectError {
          version, or have a different ottla.peer.security"
     )]
     UnknownProtocol,
+    #[error("{TOO_OLD}")]
+    TooOld,
     #[error("the other broker belongs to a different cluster ({})", .0.escape_debug())]
     OtherCluster(Arc<str>),
     #[error("the address belongs to a different broker (node {0})")]

@@ -40,8 +40,7 @@ pub(super) struct ConnectionTarget {
 /// A connection after its handshake.
 pub(super) struct OpenConnection {
     pub(super) identity: BrokerIdentity,
-    /// `None` if the peer is an older program.
-    pub(super) details: Option<HandshakeDetails>,
+    pub(super) details: HandshakeDetails,
     pub(super) read: PeerFrameReader<ReadHalf<PeerStream>>,
     pub(super) write: WriteHalf<PeerStream>,
 }
@@ -77,32 +76,30 @@ impl ConnectionTarget {
         let began = Instant::now();
         send(&mut write, &hello.encode()).await?;
         let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
-        let HandshakeResponse { mut status, from } = connector
+        let HandshakeResponse { status, from } = connector
             .step(receive(&mut read, HandshakeResponse::decode))
             .await??;
         let (first_round_trip, halfway) = (began.elapsed(), Instant::now());
-        let goes_on = matches!(
-            status,
-            HandshakeStatus::Accepted | HandshakeStatus::NoCluster
-        );
-        let mut details = None;
-        if goes_on && self.me.sends_details() && from.sends_details() {
-            send(&mut write, &self.admission.own_details().encode()).await?;
-            if status == HandshakeStatus::Accepted {
-                let theirs = connector
-                    .step(receive(&mut read, HandshakeDetails::decode))
-                    .await??;
-                status = theirs.status;
-                details = Some(theirs);
+        match status {
+            HandshakeStatus::OtherCluster => {
+                return Err(PeerConnectError::OtherCluster(from.cluster_id));
             }
+            HandshakeStatus::OtherNode => return Err(PeerConnectError::OtherNode(from.node)),
+            HandshakeStatus::SameNode => return Err(PeerConnectError::SameNode),
+            _ if !from.sends_details() => return Err(PeerConnectError::TooOld),
+            _ => send(&mut write, &self.admission.own_details().encode()).await?,
         }
-        self.check(status, &from, details.as_ref())?;
+        if status == HandshakeStatus::NoCluster {
+            return Err(PeerConnectError::NoCluster);
+        }
+        let details = connector
+            .step(receive(&mut read, HandshakeDetails::decode))
+            .await??;
+        self.check(&from, &details)?;
         // Heartbeats cannot measure a delay that is far longer than their timeout.
-        if self.channel == Channel::Control && details.is_some() {
+        if self.channel == Channel::Control {
             let each = first_round_trip.min(halfway.elapsed());
             self.delays.record_round_trips(self.to, each);
-        } else if self.channel == Channel::Control {
-            self.delays.record_response(self.to, first_round_trip);
         }
         read.set_frame_bytes_max(self.frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
         Ok(OpenConnection {
@@ -116,33 +113,32 @@ impl ConnectionTarget {
     /// Checks the peer, and its decision about this broker.
     fn check(
         &self,
-        status: HandshakeStatus,
         found: &BrokerIdentity,
-        details: Option<&HandshakeDetails>,
+        details: &HandshakeDetails,
     ) -> Result<(), PeerConnectError> {
-        let rejection = match status {
-            HandshakeStatus::OtherCluster => {
-                return Err(PeerConnectError::OtherCluster(Arc::clone(
-                    &found.cluster_id,
-                )));
-            }
-            HandshakeStatus::OtherNode => return Err(PeerConnectError::OtherNode(found.node)),
-            HandshakeStatus::SameNode => return Err(PeerConnectError::SameNode),
-            HandshakeStatus::NoCluster => return Err(PeerConnectError::NoCluster),
+        let rejection = match details.status {
             HandshakeStatus::OtherDirectory => return Err(PeerConnectError::OwnDirectoryChanged),
             HandshakeStatus::OlderDirectory => Some(PeerConnectError::OwnDirectoryOutdated),
             HandshakeStatus::Revoked => Some(PeerConnectError::OwnDirectoryRevoked),
             HandshakeStatus::AlreadyRunning => Some(PeerConnectError::AlreadyRunning),
             HandshakeStatus::Accepted => None,
+            // These come in the first response, or go only to a broker that is too old.
+            HandshakeStatus::OtherCluster
+            | HandshakeStatus::OtherNode
+            | HandshakeStatus::SameNode
+            | HandshakeStatus::NoCluster
+            | HandshakeStatus::TooOld => return Err(PeerConnectError::UnknownProtocol),
         };
         // This comes first, because what a copy says about this broker does not count.
         match self.admission.check(found, details) {
             HandshakeStatus::Accepted => {}
+            HandshakeStatus::TooOld => return Err(PeerConnectError::TooOld),
             HandshakeStatus::Revoked => return Err(PeerConnectError::PeerDirectoryRevoked),
             _ => return Err(PeerConnectError::PeerDirectoryOutdated),
         }
         if let Some(error) = rejection {
-            self.admission.note_own_rejection(status, error.to_string());
+            self.admission
+                .note_own_rejection(details.status, error.to_string());
             return Err(error);
         }
         match self.directory {

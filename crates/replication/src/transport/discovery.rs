@@ -84,7 +84,7 @@ pub struct RegisteredDirectory {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterCall {
     pub cluster_id: Arc<str>,
-    /// The host and port of the caller's inter-broker listener. An older program does not send them.
+    /// The host and port of the caller's inter-broker listener. `None` if it has not sent them.
     pub address: Option<(String, u16)>,
 }
 
@@ -206,22 +206,17 @@ async fn answer_once(
                  it has joined a cluster",
             ));
         };
-        let mut details = None;
-        if from.sends_details() {
-            let me = BrokerIdentity {
-                cluster_id: "".into(),
-                node: to,
-                directory: presence.me.directory,
-                starts: 0,
-                incarnation: BrokerIdentity::new_incarnation([0; 16]),
-            };
-            let status = HandshakeStatus::NoCluster;
-            send(&mut write, &HandshakeResponse { status, from: me }.encode()).await?;
-            details = read
-                .next()
-                .await?
-                .and_then(|it| HandshakeDetails::decode(&it));
-        }
+        let me = BrokerIdentity {
+            cluster_id: "".into(),
+            node: to,
+            directory: presence.me.directory,
+            starts: 0,
+            incarnation: BrokerIdentity::new_incarnation([0; 16]),
+        };
+        let status = HandshakeStatus::NoCluster;
+        send(&mut write, &HandshakeResponse { status, from: me }.encode()).await?;
+        let details = read.next().await.ok().flatten();
+        let details = details.and_then(|it| HandshakeDetails::decode(&it));
         calls.send_replace(Some(ClusterCall {
             cluster_id: from.cluster_id,
             address: details.map(|it| (it.host, it.port)),

@@ -109,7 +109,7 @@ impl Endpoint {
     pub(super) fn check_caller(
         &self,
         caller: &BrokerIdentity,
-        details: Option<&HandshakeDetails>,
+        details: &HandshakeDetails,
     ) -> HandshakeStatus {
         let status = self.admission.check(caller, details);
         // This connection is closed when a heartbeat gets no response.

@@ -13,9 +13,11 @@
 //! | 16 | incarnation | | rest | cluster id, UTF-8 |
 //! | rest | cluster id, UTF-8 | | | |
 //!
-//! If both incarnations are UUIDs of version 8, and the response says that the caller has reached the right broker, each
-//! side then sends one more frame, in the same order: its [`HandshakeDetails`] as JSON. The status in the second one is
-//! final. Older programs make incarnations of version 4, and know only the first two frames.
+//! If the response says that the caller has reached the right broker, each side then sends one more frame, in the same order:
+//! its [`HandshakeDetails`] as JSON. The status in the second one is final.
+//!
+//! A broker of a release before 0.3.0 is rejected. It either has an incarnation that is not a UUID of version 8, and sends no
+//! details, or its details lack `accepts_bundles`.
 
 use std::io;
 use std::sync::Arc;
@@ -29,6 +31,10 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use uuid::{Builder, Uuid, Version};
 
 const MAGIC: [u8; 8] = *b"OTTLAPR2";
+
+/// Why a broker of a release before 0.3.0 is rejected, and what to do.
+pub(super) const TOO_OLD: &str = "the other broker runs a release before 0.3.0. Upgrade all brokers to 0.3.0 first, or stop all \
+     brokers and upgrade them together";
 
 /// The identity of a running broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +50,7 @@ pub struct BrokerIdentity {
 }
 
 impl BrokerIdentity {
-    /// A new incarnation of a program that sends [`HandshakeDetails`].
+    /// A new incarnation. Its version tells peers that [`HandshakeDetails`] follow.
     pub fn new_incarnation(random: [u8; 16]) -> Uuid {
         Builder::from_custom_bytes(random).into_uuid()
     }
@@ -118,28 +124,19 @@ pub(super) enum HandshakeStatus {
     Revoked,
     /// Another process with the caller's node ID and log directory is responding to heartbeats.
     AlreadyRunning,
+    /// The caller does not know this status, and reports that the receiver may run an incompatible version.
+    TooOld,
 }
 
 impl HandshakeStatus {
     /// Those that the first response can have.
-    const ALL: [HandshakeStatus; 7] = [
+    const ALL: [HandshakeStatus; 5] = [
         HandshakeStatus::Accepted,
         HandshakeStatus::OtherCluster,
         HandshakeStatus::OtherNode,
         HandshakeStatus::SameNode,
-        HandshakeStatus::OtherDirectory,
-        HandshakeStatus::OlderDirectory,
         HandshakeStatus::NoCluster,
     ];
-
-    /// The code in the first response. An older program gets the closest status that it knows.
-    fn code(self) -> u8 {
-        match self {
-            HandshakeStatus::Revoked => HandshakeStatus::OlderDirectory as u8,
-            HandshakeStatus::AlreadyRunning => HandshakeStatus::SameNode as u8,
-            known => known as u8,
-        }
-    }
 }
 
 /// Sent by the broker that opens the connection.
@@ -203,6 +200,8 @@ impl HandshakeRequest {
             HandshakeStatus::OtherNode
         } else if self.from.node == me.node {
             HandshakeStatus::SameNode
+        } else if !self.from.sends_details() {
+            HandshakeStatus::TooOld
         } else {
             HandshakeStatus::Accepted
         }
@@ -213,7 +212,7 @@ impl HandshakeResponse {
     pub(super) fn encode(&self) -> Bytes {
         let mut body = BytesMut::new();
         body.put_slice(&MAGIC);
-        body.put_u8(self.status.code());
+        body.put_u8(self.status as u8);
         put_identity(&mut body, &self.from);
         sized(&body)
     }
@@ -224,7 +223,7 @@ impl HandshakeResponse {
         let code = from.try_get_u8().ok()?;
         let verdict = HandshakeStatus::ALL
             .into_iter()
-            .find(|verdict| verdict.code() == code)?;
+            .find(|verdict| *verdict as u8 == code)?;
         let from = get_identity(from)?;
         Some(HandshakeResponse {
             status: verdict,
@@ -278,7 +277,7 @@ mod tests {
             node: NodeId(node),
             directory: Uuid::from_u128(3),
             starts: 5,
-            incarnation: Uuid::from_u128(4),
+            incarnation: BrokerIdentity::new_incarnation([4; 16]),
         }
     }
 

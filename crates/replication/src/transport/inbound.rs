@@ -46,8 +46,7 @@ pub trait PeerRequestHandler: Send + Sync + 'static {
 pub(super) struct InboundConnection {
     pub(super) channel: Channel,
     pub(super) identity: BrokerIdentity,
-    /// `None` if the caller is an older program.
-    pub(super) details: Option<HandshakeDetails>,
+    pub(super) details: HandshakeDetails,
     pub(super) read: PeerFrameReader<ReadHalf<PeerStream>>,
     pub(super) write: WriteHalf<PeerStream>,
 }
@@ -62,7 +61,7 @@ impl InboundConnection {
         let (identity, details) = (self.identity.clone(), self.details.clone());
         tokio::select! {
             biased;
-            () = admission.until_rejected(&identity, details.as_ref()) => {
+            () = admission.until_rejected(&identity, &details) => {
                 Err(io::Error::other("the other broker's log directory is out of date or revoked"))
             }
             ended = self.handle_requests(service) => ended,

@@ -39,6 +39,8 @@ mod replaced_directories;
 mod security;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod too_old_tests;
 
 pub use admission::{Admission, PeerNotices, RegisteredStart};
 pub use discovery::{

@@ -6,7 +6,6 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -47,7 +46,6 @@ pub struct PeerConnection {
     budget: Arc<Semaphore>,
     connected: watch::Receiver<Option<RemoteBroker>>,
     reset_requested: Arc<Notify>,
-    accepts_bundles: Arc<AtomicBool>,
 }
 
 /// A pending response.
@@ -82,14 +80,12 @@ impl PeerConnection {
             budget: Arc::new(Semaphore::new(UNANSWERED_BYTES_MAX)),
             connected: standing,
             reset_requested: Arc::clone(&broken),
-            accepts_bundles: Arc::default(),
         };
         let driver = ConnectionTask {
             dial,
             queued,
             connected: stands,
             reset_requested: broken,
-            accepts_bundles: Arc::clone(&link.accepts_bundles),
         };
         (link, driver.run())
     }
@@ -146,11 +142,6 @@ impl PeerConnection {
         *self.connected.borrow()
     }
 
-    /// Whether a peer is connected that understands [`PeerRequestKind::AppendBundle`].
-    pub fn accepts_bundles(&self) -> bool {
-        self.accepts_bundles.load(Ordering::Relaxed)
-    }
-
     /// Notifies of each connection that is established or lost from now on.
     pub fn watch(&self) -> watch::Receiver<Option<RemoteBroker>> {
         let mut watch = self.connected.clone();
@@ -180,7 +171,6 @@ struct ConnectionTask {
     queued: mpsc::Receiver<QueuedRequest>,
     connected: watch::Sender<Option<RemoteBroker>>,
     reset_requested: Arc<Notify>,
-    accepts_bundles: Arc<AtomicBool>,
 }
 
 impl ConnectionTask {
@@ -200,14 +190,7 @@ impl ConnectionTask {
                     tracing::debug!(%peer, ?channel, "Connected to a broker");
                     self.connected
                         .send_replace(Some(RemoteBroker::from(&connection.identity)));
-                    let accepts_bundles = connection
-                        .details
-                        .as_ref()
-                        .is_some_and(|it| it.accepts_bundles);
-                    self.accepts_bundles
-                        .store(accepts_bundles, Ordering::Relaxed);
                     let ended = self.exchange(connection).await;
-                    self.accepts_bundles.store(false, Ordering::Relaxed);
                     self.connected.send_replace(None);
                     match ended {
                         Some(reason) => {
@@ -253,7 +236,7 @@ impl ConnectionTask {
         tokio::select! {
             ended = writing => ended.err(),
             ended = read_replies(&mut read, &unanswered, &self.dial.delays) => Some(ended),
-            () = self.dial.admission.until_rejected(&identity, details.as_ref()) => {
+            () = self.dial.admission.until_rejected(&identity, &details) => {
                 Some(io::Error::other("the other broker's log directory is out of date or revoked"))
             }
             () = broken => Some(io::Error::other("the other broker stopped responding")),

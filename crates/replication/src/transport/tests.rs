@@ -41,7 +41,7 @@ impl PeerRequestHandler for EchoHandler {
     }
 }
 
-fn identity(cluster: &str, node: i32) -> BrokerIdentity {
+pub(super) fn identity(cluster: &str, node: i32) -> BrokerIdentity {
     BrokerIdentity {
         starts: 1,
         cluster_id: cluster.into(),
@@ -62,16 +62,16 @@ fn endpoint(me: BrokerIdentity) -> Arc<Endpoint> {
 }
 
 /// A running endpoint; dropping it closes all its connections.
-struct RunningEndpoint {
-    endpoint: Arc<Endpoint>,
+pub(super) struct RunningEndpoint {
+    pub(super) endpoint: Arc<Endpoint>,
     echo: Arc<EchoHandler>,
-    port: u16,
+    pub(super) port: u16,
     stop: Option<oneshot::Sender<()>>,
     serving: tokio::task::JoinHandle<()>,
 }
 
 impl RunningEndpoint {
-    async fn start(me: BrokerIdentity, port: u16) -> RunningEndpoint {
+    pub(super) async fn start(me: BrokerIdentity, port: u16) -> RunningEndpoint {
         let listener = Listener::bind("127.0.0.1", port).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let echo = Arc::new(EchoHandler::default());
@@ -337,20 +337,6 @@ async fn an_earlier_registration_does_not_bring_back_a_replaced_disk() {
     first.endpoint.look_for_registration(&rejected).await;
     let known = first.endpoint.directory_of(NodeId(2));
     assert_eq!(known, Some(Uuid::from_u128(9)));
-}
-
-#[tokio::test]
-async fn an_older_program_connects_in_both_directions() {
-    let older = |node| BrokerIdentity {
-        incarnation: Uuid::new_v4(),
-        ..identity("c", node)
-    };
-    for (caller, receiver) in [(older(1), identity("c", 2)), (identity("c", 1), older(2))] {
-        let served = RunningEndpoint::start(receiver, 0).await;
-        let (_endpoint, link) = dial(caller, 2, served.port, Some(2));
-        connected(&link).await;
-        assert_eq!(ask(&link, b"a").await, Ok(Bytes::from_static(b"a")));
-    }
 }
 
 #[tokio::test]

@@ -104,7 +104,7 @@ impl<'a> FurtherDirectories<'a> {
             // The roster gets one more than this, and this start does not count.
             starts: starts.saturating_sub(1),
             bootstrap: None,
-            format: DirectoryMeta::ONE_OF_SEVERAL,
+            format: DirectoryMeta::FORMAT,
             ..self.first.meta().clone()
         };
         let dir = LogDir::offline(self.first, &record.path, meta, &record.error);
@@ -163,7 +163,7 @@ impl<'a> FurtherDirectories<'a> {
             directory_id: id,
             starts: 0,
             bootstrap: None,
-            format: DirectoryMeta::ONE_OF_SEVERAL,
+            format: DirectoryMeta::FORMAT,
             ..self.first.meta().clone()
         };
         meta.write(disk, path).map_err(|it| failed(path, it))?;
@@ -197,7 +197,7 @@ impl<'a> FurtherDirectories<'a> {
         dir.set_logs_at_start(found);
         let counted = DirectoryMeta {
             starts: meta.starts + 1,
-            format: DirectoryMeta::ONE_OF_SEVERAL,
+            format: DirectoryMeta::FORMAT,
             ..meta
         };
         counted.write(&**disk, path).map_err(io_failed)?;

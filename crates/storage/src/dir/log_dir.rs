@@ -291,15 +291,6 @@ impl LogDir {
         self.shared.maintain_space()
     }
 
-    /// Raises the directory's format durably, so that older programs do not open it. Blocks the first
-    /// time.
-    ///
-    /// # Errors
-    /// The disk fails.
-    pub fn raise_format(&self, needed: u32) -> io::Result<()> {
-        self.shared.raise_format(needed)
-    }
-
     /// Closes the files of all logs, so that others can be opened; they are reopened when needed.
     /// Blocks.
     pub fn close_files(&self) {

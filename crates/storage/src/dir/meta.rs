@@ -13,22 +13,21 @@
 //! While a cluster is being bootstrapped or joined, there is an additional line `ottla.founding=`,
 //! whose content is defined by the broker. The last line is the CRC-32C of everything before it, so
 //! that a corrupt identity is not mistaken for another one. `ottla.format` is the version of the
-//! formats in the directory; older programs must not open a directory with a newer one. It is
-//! raised when the first file of a newer format is written, so that until then the directory can
-//! still be used by an older program:
+//! formats in the directory; a program does not open a directory with a newer one. A broker
+//! reads all of them, and raises its directories to the newest one when it starts:
 //!
 //! | format | added |
 //! |---|---|
 //! | 1 | |
 //! | 2 | segments that were rewritten, and gaps ([`crate::frame`]): by compaction, or by repair |
-//! | 3 | records of level 1 in the metadata log: the cluster's secret, and users with passwords |
-//! | 4 | logs in further directories ([`super::roster`]) |
-//! | 5 | remote lists and clones. Only a broker's first directory has it, and always with a roster |
-//! | 6 | records of level 5 in the metadata log: disaster recovery. Like 5, it comes with a roster |
-//! | 7 | a [write-ahead log](crate::wal). It lasts only while that exists: `ottla.format.without.wal` has the format to return to |
-//! | 8 | topics with a job or with expected offsets, whose configs older programs would ignore. Like 5, it comes with a roster |
-//! | 9 | links and mirrors ([`crate::mirror`]), restored offsets, functions, push subscriptions, captures, tenants and topics that grow. Like 5, it comes with a roster |
-//! | 10 | a metadata log that begins with a snapshot instead of the first record. Like 5, it comes with a roster |
+//! | 3 | the cluster's secret, and users with passwords |
+//! | 4 | logs in further directories. From here on, a broker's first directory has a [roster](super::roster) |
+//! | 5 | remote lists and clones |
+//! | 6 | disaster recovery |
+//! | 7 | a [write-ahead log](crate::wal). While that exists, there is a line `ottla.format.without.wal`, whose format counts |
+//! | 8 | topics with a job or with expected offsets |
+//! | 9 | links and mirrors ([`crate::mirror`]), restored offsets, functions, push subscriptions, captures, tenants and topics that grow |
+//! | 10 | a metadata log that begins with a snapshot instead of the first record |
 
 use std::io;
 use std::path::Path;
@@ -43,10 +42,6 @@ const FILE: &str = "meta.properties";
 const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
-/// Newest format that this program supports.
-const FORMAT: u32 = 10;
-/// Format of a directory while it has a write-ahead log.
-const WITH_WAL: u32 = 7;
 const FORMAT_WITHOUT_WAL_KEY: &str = "ottla.format.without.wal";
 
 /// Identity of a log directory, stored in its `meta.properties`.
@@ -68,22 +63,10 @@ pub struct DirectoryMeta {
 impl DirectoryMeta {
     /// Format of an empty directory.
     pub const FIRST_FORMAT: u32 = 1;
-    /// Format of a directory with rewritten segments or gaps.
-    pub(crate) const WITH_GAPS: u32 = 2;
-    /// Format of a directory whose metadata log has users with passwords.
-    pub const WITH_SCRAM_USERS: u32 = 3;
-    /// Format of each directory of a broker that has had several.
-    pub(crate) const ONE_OF_SEVERAL: u32 = 4;
-    /// Format of the first directory of a broker whose cluster has an object store or clones.
-    pub const WITH_TIERING: u32 = 5;
-    /// Format of the first directory of a broker whose cluster has recorded a disaster recovery.
-    pub const WITH_RECOVERY: u32 = 6;
-    /// Format of the first directory of a broker whose cluster has had a topic with a job or with expected offsets.
-    pub const WITH_JOBS: u32 = 8;
-    /// Format of the first directory of a broker whose cluster has used links, or any of the later features in the table above.
-    pub const WITH_LINKS: u32 = 9;
-    /// Format of the first directory of a broker whose cluster has shortened its metadata log.
-    pub const WITH_SHORTENED_METADATA: u32 = 10;
+    /// From this format on, a broker's first directory has a roster.
+    pub(crate) const WITH_ROSTER: u32 = 4;
+    /// Newest format that this program supports, and that of every directory on which it has started.
+    pub const FORMAT: u32 = 10;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///
@@ -151,10 +134,7 @@ impl DirectoryMeta {
             .map(|text| format!("{BOOTSTRAP_KEY}={text}\n"));
         let founding: String = founding.collect();
         let format = if has_wal {
-            format!(
-                "{}\n{FORMAT_WITHOUT_WAL_KEY}={format}",
-                WITH_WAL.max(*format)
-            )
+            format!("{format}\n{FORMAT_WITHOUT_WAL_KEY}={format}")
         } else {
             format.to_string()
         };
@@ -180,7 +160,7 @@ impl DirectoryMeta {
         };
         let format = value("ottla.format").and_then(|format| format.parse().ok());
         let format: u32 = format.ok_or("ottla.format is missing or invalid")?;
-        if format > FORMAT {
+        if format > DirectoryMeta::FORMAT {
             return Err("written by a newer version of Ottla");
         }
         let without_wal = value(FORMAT_WITHOUT_WAL_KEY).map(str::parse).transpose();
@@ -242,20 +222,20 @@ mod tests {
     }
 
     #[test]
-    fn a_write_ahead_log_raises_the_format_only_while_it_exists() {
+    fn a_write_ahead_log_is_recorded_while_it_exists() {
         let (disk, directory) = (SimDisk::new(1), Path::new("data"));
         let text = || String::from_utf8(disk.contents(&directory.join(FILE)).unwrap()).unwrap();
         meta().write(&disk, directory).unwrap();
         DirectoryMeta::set_has_wal(&disk, directory, true).unwrap();
         let raised = DirectoryMeta {
-            format: DirectoryMeta::WITH_GAPS,
+            format: DirectoryMeta::FORMAT,
             ..meta()
         };
         raised.write(&disk, directory).unwrap();
-        assert!(text().contains("ottla.format=7\nottla.format.without.wal=2\n"));
+        assert!(text().contains("ottla.format=10\nottla.format.without.wal=10\n"));
         assert_eq!(DirectoryMeta::read(&disk, directory).unwrap(), Some(raised));
         DirectoryMeta::set_has_wal(&disk, directory, false).unwrap();
-        assert!(text().contains("ottla.format=2\nottla.starts"));
+        assert!(text().contains("ottla.format=10\nottla.starts"));
     }
 
     #[test]

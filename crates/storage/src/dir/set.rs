@@ -103,8 +103,12 @@ impl LogDirSet {
         lost: &[String],
     ) -> Result<LogDirSet, LogDirSetError> {
         let known = roster::read(&first.shared).map_err(|error| failed(first.path(), error))?;
-        if known.is_none() && first.meta().format >= DirectoryMeta::ONE_OF_SEVERAL {
-            return Err(LogDirSetError::NotFirst(first.path().to_owned()));
+        if known.is_none() {
+            if first.meta().format >= DirectoryMeta::WITH_ROSTER {
+                return Err(LogDirSetError::NotFirst(first.path().to_owned()));
+            }
+            // The format may be raised only after this.
+            roster::write(&first.shared, &[]).map_err(|error| failed(first.path(), error))?;
         }
         let known = known.unwrap_or_default();
         let is_enrolled = known.is_empty() && others.is_empty();
@@ -212,7 +216,6 @@ impl LogDirSet {
         let mut state = self.state.lock();
         if !state.is_enrolled {
             self.write_roster(|_| Ok(true))?;
-            self.first().raise_format(DirectoryMeta::ONE_OF_SEVERAL)?;
             (state.missing, state.is_enrolled) = (Vec::new(), true);
         }
         for record in std::mem::take(&mut state.obsolete_records) {
@@ -234,19 +237,6 @@ impl LogDirSet {
             interrupted.extend(original.map(|it| (it, at)));
         }
         Ok(interrupted)
-    }
-
-    /// Makes programs that do not support `format` reject the directories. Blocks.
-    ///
-    /// # Errors
-    /// The disk fails.
-    pub fn raise_format(&self, format: u32) -> io::Result<()> {
-        let (_state, first) = (self.state.lock(), &self.first().shared);
-        // From format 4 on, the first directory is known by it.
-        if roster::read(first)?.is_none() {
-            roster::write(first, &[])?;
-        }
-        first.raise_format(format)
     }
 
     fn write_roster(&self, may_have_logs: impl Fn(&LogDir) -> io::Result<bool>) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! State shared by the logs and threads of a directory.
 //!
 //! Lock order: a log's state, then one of the locks here. While one of the latter is held, no other
-//! lock is taken and no disk operation is waited for, except under the journal's and the format's
+//! lock is taken and no disk operation is waited for, except under the journal's and `meta_file`'s
 //! locks.
 
 use std::collections::BTreeMap;
@@ -56,8 +56,8 @@ pub(crate) struct DirShared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) path: PathBuf,
     pub(crate) meta: DirectoryMeta,
-    /// The format in `meta.properties`.
-    pub(crate) format: Mutex<u32>,
+    /// Held while `meta.properties` is rewritten.
+    pub(crate) meta_file: Mutex<()>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) io_driver: IoDriver,
     pub(crate) reserve_bytes: u64,
@@ -121,7 +121,7 @@ impl DirShared {
         DirShared {
             disk,
             path: path.to_owned(),
-            format: Mutex::new(meta.format),
+            meta_file: Mutex::default(),
             meta,
             clock: options.clock,
             io_driver: options.io_driver,
@@ -177,32 +177,9 @@ impl DirShared {
             .for_each(|log| log.fail_submissions());
     }
 
-    /// Raises the directory's format durably, so that older programs do not open it, before a file
-    /// of a newer format is written. Blocks the first time.
-    pub(crate) fn raise_format(&self, needed: u32) -> io::Result<()> {
-        let mut format = self.format.lock();
-        if *format >= needed {
-            return Ok(());
-        }
-        // The broker may have changed the file since it was read.
-        let known = DirectoryMeta::read(&*self.disk, &self.path)?;
-        let meta = DirectoryMeta {
-            format: needed,
-            ..known.unwrap_or_else(|| self.meta.clone())
-        };
-        meta.write(&*self.disk, &self.path)?;
-        *format = needed;
-        let directory = self.path.display();
-        tracing::info!(
-            %directory, needed,
-            "Upgraded the format version of the log directory; older versions of Ottla can no longer open it"
-        );
-        Ok(())
-    }
-
-    /// Records durably whether the directory has a WAL, which older programs would ignore.
+    /// Records durably whether the directory has a WAL.
     pub(crate) fn record_wal(&self, has_wal: bool) -> io::Result<()> {
-        let _format = self.format.lock();
+        let _rewriting = self.meta_file.lock();
         DirectoryMeta::set_has_wal(&*self.disk, &self.path, has_wal)
     }
 

@@ -25,7 +25,7 @@ use super::shared::{LogInner, LogShared};
 use crate::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
 use crate::dir::DirShared;
 use crate::segment::{AbortedIndex, Segment, SegmentFileKind, file_name};
-use crate::{DirectoryMeta, LogIndex, small_file};
+use crate::{LogIndex, small_file};
 
 const FILE: &str = "swap";
 const MAGIC: [u8; 4] = *b"OTSW";
@@ -107,7 +107,6 @@ impl LogShared {
         // that no rewritten segment is scanned: it contains less producer state than the old ones.
         self.sync_journaled_state(inner)?;
         let old = &inner.segments[at..at + count];
-        self.dir.raise_format(DirectoryMeta::WITH_GAPS)?;
         let disk = &*self.dir.disk;
         // make the names of the new files durable before recording the replacement
         disk.sync_dir(&self.directory)?;

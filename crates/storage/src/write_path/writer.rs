@@ -21,7 +21,7 @@ use smallvec::SmallVec;
 
 use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep, WrittenFiles};
 use crate::LogIndex;
-use crate::dir::{DirShared, DirectoryMeta};
+use crate::dir::DirShared;
 use crate::log::LogShared;
 use crate::segment::{SegmentFileKind, SegmentFiles};
 use crate::tail::UnwrittenFrame;
@@ -176,9 +176,6 @@ fn write_frames(dir: &DirShared, work: &WriteFrames, dirty: &mut WrittenFiles) -
     let file = work.files.open(SegmentFileKind::Log)?;
     let start = u64::from(work.position);
     let end = start + u64::from(work.len);
-    if work.frames.iter().any(|it| it.frame.is_gap()) {
-        dir.raise_format(DirectoryMeta::WITH_GAPS)?;
-    }
     reserve(dir, &*file, &work.files, end, work.segment_bytes)?;
     let headers = work.frames.iter().map(UnwrittenFrame::header_with_crc);
     let headers: SmallVec<[[u8; HEADER_LEN]; 8]> = headers.map(|header| header.encode()).collect();

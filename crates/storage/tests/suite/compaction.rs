@@ -4,7 +4,6 @@
 //! readers of both logs get the same state, and all retained records are unchanged.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use ottla_platform::seed::Random;
@@ -13,8 +12,8 @@ use ottla_protocol::records::{
 };
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
 use ottla_storage::{
-    AppendOutcome, CheckedFrame, CleaningOptions, CleaningStats, DirectoryMeta, EntryKind, Log,
-    LogConfig, LogId, LogIndex, RaftOnly,
+    AppendOutcome, CheckedFrame, CleaningOptions, CleaningStats, EntryKind, Log, LogConfig, LogId,
+    LogIndex, RaftOnly,
 };
 
 use crate::support::*;
@@ -446,28 +445,4 @@ fn a_follower_of_a_compacted_log_has_the_same_state() {
         commit(&run.harness, &behind);
         assert_eq!(visible(&behind), visible(&follower));
     }
-}
-
-/// Older programs must not open a directory with a newer format, but can open it until then.
-#[test]
-fn the_directory_format_is_raised_by_the_first_rewritten_segment_or_gap() {
-    let format = |harness: &StorageHarness| {
-        let meta = DirectoryMeta::read(&harness.disk, Path::new(DATA));
-        meta.unwrap().unwrap().format
-    };
-    let mut run = CompactionRun::new(200);
-    (0..100).for_each(|_| run.step());
-    run.commit();
-    assert_eq!(format(&run.harness), DirectoryMeta::FIRST_FORMAT);
-    run.clean(1 << 20, 0).unwrap();
-    assert_eq!(format(&run.harness), 2);
-    let other = StorageHarness::new(201);
-    let follower = other.open_log(0, &config()).unwrap().0;
-    assert_eq!(format(&other), DirectoryMeta::FIRST_FORMAT);
-    follow(&run.logs[0], &follower);
-    commit(&other, &follower);
-    assert_eq!(format(&other), 2);
-    drop(follower);
-    let other = other.after_power_cut();
-    assert_eq!(format(&other), 2);
 }

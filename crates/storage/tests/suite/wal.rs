@@ -66,11 +66,11 @@ fn has_wal(harness: &StorageHarness) -> bool {
     let meta = harness
         .disk
         .contents(&Path::new(DATA).join("meta.properties"));
-    let is_raised = String::from_utf8(meta.unwrap())
+    let is_recorded = String::from_utf8(meta.unwrap())
         .unwrap()
-        .contains("ottla.format=7");
-    assert_eq!(harness.disk.exists(&wal_path(0)).unwrap(), is_raised);
-    is_raised
+        .contains("ottla.format.without.wal=");
+    assert_eq!(harness.disk.exists(&wal_path(0)).unwrap(), is_recorded);
+    is_recorded
 }
 
 #[test]

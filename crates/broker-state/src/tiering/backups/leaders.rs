@@ -60,7 +60,6 @@ pub(in crate::tiering) async fn lead_partitions(tasks: Arc<StoreTasks>, copier: 
         broker, tiering, ..
     } = &*tasks;
     let mut changes = broker.metadata_cache.subscribe();
-    // Until then, an older broker could be part of the cluster.
     while !broker.metadata_cache.current().has_used_backups() {
         if changes.changed().await.is_err() {
             return;

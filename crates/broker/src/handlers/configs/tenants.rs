@@ -5,7 +5,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_config::CAPACITY_SETTINGS;
 use ottla_metadata::acl;
 use ottla_metadata::image::{Configs, ResourceType};
-use ottla_metadata::operations::{ConfigAlteration, KeyChange, check_brokers_know_tenants};
+use ottla_metadata::operations::{ConfigAlteration, KeyChange};
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::tenant::LimitRange;
 use ottla_protocol::ErrorCode;
@@ -52,8 +52,6 @@ pub(super) fn check_change(
     call: RequestContext<'_>,
     change: &ConfigAlteration,
 ) -> Result<(), ConfigFailure> {
-    // An older controller would not understand the request.
-    check_brokers_know_tenants(&call.metadata_image())?;
     let invalid = |text: String| Err(ConfigFailure::with_message(ErrorCode::InvalidConfig, text));
     let set = change.applied_to(&Configs::new(), ResourceType::Tenant)?;
     if set.contains_key(PREFIXES) && !call.broker.security.authorizer.is_enabled() {

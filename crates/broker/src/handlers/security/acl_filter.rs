@@ -4,7 +4,7 @@ use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::tenants::AdminReach;
 use ottla_metadata::acl::{AclFilter, PatternFilter, Permission, ResourceType};
-use ottla_metadata::operations::{MetadataError, check_brokers_read_security};
+use ottla_metadata::operations::MetadataError;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::StrBytes;
 
@@ -64,7 +64,5 @@ pub(super) fn check_change(
     if !call.broker.security.authorizer.is_enabled() {
         return Err(security_disabled("No Authorizer is configured."));
     }
-    // An older controller would not understand the request.
-    check_brokers_read_security(&call.metadata_image())?;
     Ok(reach)
 }

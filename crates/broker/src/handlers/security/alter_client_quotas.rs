@@ -5,7 +5,6 @@ use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::operations::{
     AlterClientQuotas, MetadataError, QuotaAlteration, QuotaOutcome, RequestedEntity,
-    check_brokers_read_security,
 };
 use ottla_metadata::quota::{EntityType, QuotaRate};
 use ottla_metadata::record::ClusterSecret;
@@ -20,8 +19,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterClientQuotasRequest
         request.entries.into_iter().map(alteration).collect();
     let entities: Vec<RequestedEntity> = alterations.iter().map(|it| it.entity.clone()).collect();
     let image = call.metadata_image();
-    // An older controller would not understand the request.
-    let reach = match reach.and_then(|it| check_brokers_read_security(&image).map(|()| it)) {
+    let reach = match reach {
         Ok(reach) => reach,
         Err(rejected) => return access.now(rejection(entities, &rejected)),
     };

@@ -11,7 +11,6 @@ use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::ScramCredential;
 use ottla_metadata::operations::{
     AlterScramUsers, MetadataError, ScramDeletion, ScramUpsertion, ScramUserOutcome,
-    check_brokers_read_security,
 };
 use ottla_metadata::record::ClusterSecret;
 use ottla_platform::seed::secret_bytes;
@@ -44,11 +43,7 @@ pub(crate) fn handle(
         let rejected = MetadataError::new(ErrorCode::PolicyViolation, text);
         return access.now(rejection(users, &rejected));
     }
-    // An older controller would not understand the request.
     let image = call.broker.metadata_cache.current();
-    if let Err(rejected) = check_brokers_read_security(&image) {
-        return access.now(rejection(users, &rejected));
-    }
     let managed = reach.scope().map(|it| it.in_image(&image));
     // An admin may replace its own password. One that authenticates in another way must not get a password in addition.
     let replaces_own = |user: &StrBytes| {

@@ -10,7 +10,7 @@ use ottla_metadata::acl::ResourceType;
 use ottla_metadata::config::{DescribedConfig, JOB_PRINCIPAL};
 use ottla_metadata::operations::{
     CLONE_CONFIG, CloneSource, CreateTopicOutcome, CreateTopics, CreatedTopicDescription,
-    CreationDefaults, ManualAssignment, MetadataError, TopicSpec, check_brokers_read_tiering,
+    CreationDefaults, ManualAssignment, MetadataError, TopicSpec,
 };
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
 use ottla_protocol::messages::create_topics_response::{
@@ -186,8 +186,6 @@ fn clone_source(
     {
         return Err(MetadataError::new(ErrorCode::PolicyViolation, full));
     }
-    // An older controller would create an empty topic.
-    check_brokers_read_tiering(&call.metadata_image())?;
     Ok(Some(source))
 }
 

@@ -282,7 +282,7 @@ async fn export_all(client: &Client) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// A user who lacks the permission for a part of an export still gets the rest. Older brokers do not have these parts.
+/// A user who lacks the permission for a part of an export still gets the rest. Apache Kafka does not have all these parts.
 fn is_denied(read: Result<(), ClientError>, part: &str) -> Result<bool, ClientError> {
     use ErrorCode::{ClusterAuthorizationFailed, GroupAuthorizationFailed};
     match read {

@@ -70,7 +70,7 @@ impl ConnectionsArgs {
         let result = report_each(join_all(asked).await, |(node, report)| {
             let report = report.ok_or_else(|| {
                 CommandError::Failed(format!(
-                    "broker {node} does not report its connections: it is Kafka, or an older Ottla"
+                    "broker {node} does not report its connections: it is not an Ottla broker"
                 ))
             })?;
             if report.omitted > 0 {

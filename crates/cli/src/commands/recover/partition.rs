@@ -62,8 +62,7 @@ impl PartitionArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_of_quickest().await?;
         let admin = client.admin();
-        let unsupported =
-            || CommandError::failed("this command needs brokers with a newer version of Ottla");
+        let unsupported = || CommandError::failed("this command needs Ottla brokers");
         let mut plans = admin
             .plan_unclean_elections()
             .await?

@@ -53,7 +53,7 @@ impl PlannedTopic {
     }
 }
 
-/// Apache Kafka and older releases do not know the config for that. Other errors are reported by [`check`].
+/// Apache Kafka does not know the config for that. Other errors are reported by [`check`].
 pub(super) async fn can_keep_offsets(
     client: &Client,
     topics: &[BackedUpTopic],

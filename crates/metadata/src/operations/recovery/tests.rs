@@ -123,7 +123,6 @@ fn a_copied_cluster_gets_its_id_and_forgets_the_original_brokers() {
     assert_eq!(harness.execute(rename), done);
     let image = harness.state();
     assert_eq!(image.cluster_id(), Some("drill"));
-    assert_eq!(image.record_level(), RECOVERY_LEVEL);
     let own = image.brokers().filter(|it| !image.is_from_original(it));
     let own: Vec<_> = own.map(|it| (it.id, it.fenced)).collect();
     assert_eq!(own, [(NodeId(1), false)]);

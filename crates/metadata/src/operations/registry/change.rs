@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{AlterRegistrySettings, DeleteVersions, ImportSchemas, RegisterSchema};
 use crate::image::MetadataImage;
 use crate::operations::links::skip_schema_ids;
-use crate::record::{MetadataRecord, REGISTRY_LEVEL, SchemaContextRecord};
+use crate::record::{MetadataRecord, SchemaContextRecord};
 use crate::registry::{
     DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SubjectName, SubjectVersion,
 };
@@ -74,7 +74,6 @@ impl AlterRegistry {
         if draft.records.is_empty() {
             return Ok((draft.records, outcome));
         }
-        check_brokers_read_schemas(image)?;
         let is_copying = |(name, link): &(&str, LinkSettings)| {
             !is_import && concerns_copied_subject(image, (*name, link), &draft.records)
         };
@@ -147,18 +146,6 @@ fn concerns_copied_subject(
         // A schema is added with its version.
         _ => false,
     })
-}
-
-/// An error if a registered broker would stop at the records of the registry.
-pub fn check_brokers_read_schemas(image: &MetadataImage) -> Result<(), RegistryError> {
-    match image.broker_below(REGISTRY_LEVEL) {
-        None => Ok(()),
-        Some(broker) => Err(RegistryError::not_permitted(format!(
-            "Broker {} is too old to read schemas: upgrade it to a newer Ottla version. If that broker no \
-             longer exists, unregister it.",
-            broker.id
-        ))),
-    }
 }
 
 /// An error if a change makes the subjects of a tenant larger than its limit.

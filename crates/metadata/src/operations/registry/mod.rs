@@ -12,7 +12,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-pub use change::{AlterRegistry, RegistryChange, RegistryOutcome, check_brokers_read_schemas};
+pub use change::{AlterRegistry, RegistryChange, RegistryOutcome};
 pub use delete::DeleteVersions;
 pub use import::{ImportSchemas, ImportedVersion};
 pub use register::RegisterSchema;

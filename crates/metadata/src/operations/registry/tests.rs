@@ -2,10 +2,8 @@ use uuid::Uuid;
 
 use super::*;
 use crate::machine::{MetadataInput, MetadataReply};
-use crate::operations::RegisterBroker;
-use crate::record::PLACEMENT_LEVEL;
 use crate::registry::*;
-use crate::testing::{MetadataHarness, cluster, registration};
+use crate::testing::{MetadataHarness, cluster};
 
 type Decision = Result<RegistryOutcome, u32>;
 
@@ -254,23 +252,4 @@ fn a_full_registry_takes_nothing_until_something_is_deleted() {
     assert_eq!(register(harness, "b", &"y".repeat(1_000)), Err(42209));
     purge(harness, "a");
     assert_eq!(register(harness, "b", &"y".repeat(1_000)), Ok((1, 2)));
-}
-
-#[test]
-fn older_brokers_and_schemas_exclude_each_other() {
-    let older = || {
-        MetadataInput::RegisterBroker(RegisterBroker {
-            record_level: PLACEMENT_LEVEL,
-            ..registration(2)
-        })
-    };
-    let harness = &mut cluster(1);
-    harness.execute(older());
-    assert_eq!(register(harness, "a", "x"), Err(42205));
-    let harness = &mut cluster(1);
-    register(harness, "a", "x").unwrap();
-    assert!(matches!(
-        harness.execute(older()),
-        MetadataReply::RegisterBroker(Err(_))
-    ));
 }

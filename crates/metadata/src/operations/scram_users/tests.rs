@@ -1,6 +1,6 @@
 use super::*;
 use crate::machine::{MetadataInput, MetadataReply};
-use crate::operations::{CreateClusterSecret, RegisterBroker};
+use crate::operations::CreateClusterSecret;
 use crate::testing::*;
 
 const SHA_256: i8 = 1;
@@ -159,36 +159,6 @@ fn a_user_occurs_once_in_a_request_even_with_two_mechanisms() {
         None,
         "nothing was written"
     );
-}
-
-#[test]
-fn an_older_broker_is_named_and_nothing_is_written_that_it_cannot_read() {
-    let mut harness = cluster(1);
-    let older = RegisterBroker {
-        record_level: 0,
-        is_statically_cordoned: false,
-        other_log_dirs: 0,
-        replicas_max: 0,
-        ..registration(2)
-    };
-    harness.execute(MetadataInput::RegisterBroker(older.clone()));
-    let records = harness.records().len();
-    let rejected = create_secret(&mut harness, 1).unwrap_err();
-    assert_eq!(rejected.code, ErrorCode::UnsupportedVersion);
-    assert!(rejected.message.starts_with("broker 2 "), "{rejected}");
-    let outcomes = alter(&mut harness, vec![], vec![set("ann", SHA_256, 4096)]);
-    assert_eq!(
-        outcomes,
-        [("ann".to_owned(), Some(ErrorCode::UnsupportedVersion))]
-    );
-    assert_eq!(harness.records().len(), records);
-    harness.execute(MetadataInput::RegisterBroker(registration(2)));
-    assert_eq!(create_secret(&mut harness, 1), Ok(()));
-    let reply = harness.execute(MetadataInput::RegisterBroker(older));
-    let MetadataReply::RegisterBroker(back) = reply else {
-        panic!("{reply:?}")
-    };
-    assert_error_code(back, ErrorCode::UnsupportedVersion);
 }
 
 #[test]

@@ -161,7 +161,7 @@ fn a_witness_is_kept_until_a_replica_on_its_broker_votes() {
 }
 
 #[test]
-fn a_witness_starts_again_on_a_new_disk_and_goes_when_an_older_broker_joins() {
+fn a_witness_starts_again_on_a_new_disk() {
     let (mut harness, partition) = settled(3);
     let broker = partition.witnesses[0].broker;
     register_again(&mut harness, broker, |it| {
@@ -175,13 +175,6 @@ fn a_witness_starts_again_on_a_new_disk_and_goes_when_an_older_broker_joins() {
         is_being_removed: false,
     };
     assert_eq!(partitions(&harness)[0].witnesses, [expected]);
-
-    register_again(&mut harness, partition.replicas[0], |it| {
-        it.record_level = 1
-    });
-    place(&mut harness);
-    complete(&mut harness);
-    assert_eq!(partitions(&harness)[0].witnesses, []);
 }
 
 #[test]

@@ -55,10 +55,6 @@ pub(super) const DISK: &[MetricDefinition] = &[
         "Flush rounds. Each round syncs to disk everything written since the previous round.",
     ),
     histogram("ottla_log_flush_seconds", "Duration of flush rounds."),
-    counter(
-        "ottla_log_flush_micros_total",
-        "Total flush time in microseconds. Superseded by ottla_log_flush_seconds_sum.",
-    ),
     gauge(
         "ottla_wal_size_bytes",
         "Size of the write-ahead logs of all log directories; 0 until they are created.",

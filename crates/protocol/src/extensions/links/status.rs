@@ -129,7 +129,7 @@ pub struct LinkReport {
     pub active_here: Vec<String>,
     /// In what the clusters still differ. Each is also among the problems or the notes.
     pub differences: Vec<LinkDifference>,
-    /// Whether the link treats the clusters as a primary and its standby. Released brokers do not report it.
+    /// Whether the link treats the clusters as a primary and its standby. `None` until a round has found that out.
     pub is_paired: Option<bool>,
     /// The source's link to this cluster has the role of the primary.
     pub is_source_primary: bool,

@@ -96,20 +96,3 @@ async fn a_vote_that_ignores_direct_entries_stops_the_replica_before_it_is_saved
     assert!(leader.raft.vote(request).await.is_err());
     assert_eq!(leader.log().read_vote(), saved);
 }
-
-#[tokio::test]
-async fn a_group_with_a_follower_of_an_earlier_release_uses_openraft() {
-    let mut harness = ClusterHarness::start(1).await;
-    let old = harness.leader(1).await % 3 + 1;
-    harness.stop(old).await;
-    harness.earlier_releases.push(old);
-    harness.restart(old).await;
-    let leader = &harness.nodes[&harness.leader(1).await].cluster;
-    until("it is alive", || leader.is_alive(NodeId(old)).then_some(())).await;
-    let before = harness.direct_batches();
-    for _ in 0..5 {
-        let offset = harness.produce(1, "for both releases").await;
-        harness.expect_records_through(offset).await;
-    }
-    assert_eq!(harness.direct_batches(), before);
-}
