@@ -232,7 +232,10 @@ fn aborted_records_and_markers_are_passed_over() {
     });
     post(&http, "t", [2]);
     let (json, path) = (in_format(&http, "json"), "/topics/t/partitions/0/records");
-    assert_eq!(json.get(path)[0]["value"], 1);
-    let committed = format!("{path}?isolation.level=read_committed&timeout=30000&max_bytes=1");
+    assert_eq!(
+        json.get(&format!("{path}?isolation.level=read_uncommitted"))[0]["value"],
+        1
+    );
+    let committed = format!("{path}?timeout=30000&max_bytes=1");
     assert_eq!(each(&json.get(&committed), "value"), [2]);
 }

@@ -96,7 +96,11 @@ fn a_restore_leaves_jobs_with_their_users() {
     let folder = tempfile::tempdir().expect("there is room");
     let file = folder.path().join("backup").display().to_string();
     old.root.run(&format!("backup {file}"));
-    new.root.run(&format!("restore {file}"));
+    // Ann is no super user, but has the permissions of a founding user.
+    new.allow_all("ann");
+    new.root
+        .run("acl create --allow User:ann --operation all --cluster");
+    new.run("ann", &format!("restore {file}"));
     for job in JOBS {
         new.root.run(&format!("job resume {job}"));
     }

@@ -233,11 +233,11 @@ impl JobClient<'_> {
         ))
     }
 
+    /// Whoever may alter the cluster can create any ACL and set any password, and so counts as a super user.
     fn is_unrestricted(&self) -> bool {
-        self.broker
-            .security
-            .authorizer
-            .is_unrestricted(&self.peer.principal)
+        let authorizer = &self.broker.security.authorizer;
+        authorizer.is_unrestricted(&self.peer.principal)
+            || authorizer.allows(self.peer, Operation::Alter, AclResource::Cluster)
     }
 
     fn own_principal(&self) -> JobPrincipal {

@@ -43,10 +43,8 @@ pub(super) async fn read(call: Arc<GatewayCall>) -> GatewayResult {
 fn isolation(call: &GatewayCall) -> Result<IsolationLevel, GatewayError> {
     const NAME: &str = "isolation.level";
     let mut config = ConsumerConfig::default();
-    if let Some(level) = call.query(NAME) {
-        let set = config.set(NAME, level);
-        set.map_err(|why| GatewayErrorCode::BadRequest.because(why.to_string()))?;
-    }
+    let set = config.set(NAME, call.query(NAME).unwrap_or("read_committed"));
+    set.map_err(|why| GatewayErrorCode::BadRequest.because(why.to_string()))?;
     Ok(config.isolation)
 }
 

@@ -112,7 +112,7 @@ pub(super) async fn add_users(
     if rejections.is_empty() {
         return Ok(());
     }
-    rejections.push("the jobs cannot be restored with their users: restore as a super user, or use --take-over-jobs to run them with your own permissions".to_owned());
+    rejections.push("the jobs cannot be restored with their users: restore as a super user or with the ALTER permission on the cluster. With --take-over-jobs, they would instead read and write whatever you may, even if their users may not".to_owned());
     Err(CommandError::rejected(&rejections))
 }
 
