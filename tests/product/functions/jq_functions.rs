@@ -145,32 +145,32 @@ fn tombstones() {
     for (program, expected) in [
         (
             "select(.value.n > 1) | del(.value.items[].card)",
-            "out Ann 1",
+            "out Ann 0",
         ),
         (".value.n += 1 | .value.from = .source.topic", "out Ann 1"),
         (
             "def big: .value.n > 1; select(big and any(.value.a[]; . > 1))",
-            "out Ann 1",
+            "out Ann 0",
         ),
         (
             ".value as {$n} | select($n > 1) | .timestamp = $n",
-            "out Ann 1",
+            "out Ann 0",
         ),
         (
             "try select(.value.a | tonumber > 1) catch empty",
-            "out Ann 1",
+            "out Ann 0",
         ),
         (
             "if .value.a then error elif .value.b then empty end",
-            "out Ann 1",
+            "out Ann 0",
         ),
         (
             r#".topic = "to." + .value.region"#,
-            "out Ann 1, other Ann 1",
+            "out Ann 0, other Ann 0",
         ),
         (
             r#"if .value.a then .topic = "other" end"#,
-            "other Ann 1, out Ann 1",
+            "other Ann 0, out Ann 0",
         ),
         (
             r#"if .key == "Ann" then .topic = "other" end"#,
@@ -178,15 +178,17 @@ fn tombstones() {
         ),
         (r#"select(.key == "Bob")"#, ""),
         (r#"select(.value.n > 1 and .key == "Bob")"#, ""),
-        (
-            "select(.value != null) | del(.headers.id, .value.a)",
-            "out Ann 0",
-        ),
+        ("del(.headers.id, .value.a)", "out Ann 0"),
+        ("select(.value != null)", ""),
+        ("if .value == null then empty end", ""),
+        ("select(.value) | .key = .value.id", ""),
+        (".key = null", ""),
+        ("{value: {n: .value.n}}", ""),
         (".headers.id = .value.id", "out Ann 0"),
         ("{key, value: {n: (.value.n | floor)}}", "out Ann 0"),
         (
             "select(.value.n > 1) | (.key, .headers.id) |= ascii_downcase | .value.a |= ascii_downcase",
-            "out ann 1",
+            "out ann 0",
         ),
         ("def hide: .key |= @base64; hide", "out QW5u 1"),
         ("select(.value != null) | .key = .value.id", ""),

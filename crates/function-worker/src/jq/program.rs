@@ -67,6 +67,11 @@ fn apply(
     let record = channel.record().expect("the channel has advanced").clone();
     let input = shape.input((&channel.batch.topic, channel.batch.partition), &record)?;
     program.run(input.clone(), |output| {
+        // A program that removes the key has left nothing to delete.
+        if gives_tombstones && matches!(&output, Value::Object(it) if !it.contains_key(&b"key"[..]))
+        {
+            return Ok(());
+        }
         let mut result = shape.kept.marked(result_of((&record, &input), &output)?);
         if gives_tombstones {
             result.value = ResultPart::Null;

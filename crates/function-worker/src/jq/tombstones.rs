@@ -2,9 +2,10 @@
 //!
 //! | a step that | for a tombstone |
 //! |---|---|
-//! | does not use the value | runs |
-//! | filters by the value, or changes it | is left out |
-//! | chooses the topic by the value | chooses all targets |
+//! | does not use the value, or only tests whether there is one | runs |
+//! | changes the value | is left out |
+//! | filters by the value | is left out, and the results get no headers |
+//! | chooses the topic by the value | chooses all targets, and the results get no headers |
 //! | sets a header from the value | removes that header |
 //! | sets the key from the value, or has any form that is not listed here | fails |
 //!
@@ -28,8 +29,8 @@ const VALUE: Parts = 2;
 
 #[derive(Default)]
 struct Derivation<'s> {
-    /// Whether `.value == null` counts as known. Otherwise it is a filter by the value like any other.
-    knows_null: bool,
+    /// The tombstone may reach a target that has never had its key.
+    may_stray: bool,
     /// The step is in a branch that the value chooses.
     is_guess: bool,
     failing_steps: usize,
@@ -41,18 +42,14 @@ struct Derivation<'s> {
     functions: Vec<(&'s str, usize, Term<'s>, Parts)>,
 }
 
-/// A program that takes the key from the value can still test for a tombstone, and then decides about it itself.
 pub(super) fn for_tombstones(program: Term<'_>) -> Term<'_> {
-    let mut first = Derivation::default();
-    let derived = first.step(&program);
-    if first.failing_steps == 0 {
+    let mut derivation = Derivation::default();
+    let derived = derivation.step(&program);
+    if !derivation.may_stray && !derivation.from_value.contains("topic") {
         return derived;
     }
-    let mut second = Derivation {
-        knows_null: true,
-        ..Derivation::default()
-    };
-    second.step(&program)
+    let without_headers = call("del", [member_path("headers")]);
+    joined(derived, BinaryOp::Pipe(None), without_headers)
 }
 
 impl<'s> Derivation<'s> {
@@ -131,6 +128,10 @@ impl<'s> Derivation<'s> {
         let parts = self.parts(source, true);
         let name = match (pattern, body) {
             (_, Term::Call("!replace", arguments)) => {
+                let is_null = matches!(source, Term::Call("!null", _));
+                if is_null && first_name(&arguments[0]) == Some(("key", 1)) {
+                    return call("del", [member_path("key")]);
+                }
                 return self.assignment(term, &arguments[0], parts);
             }
             (Pattern::Var(name), _) if !name.starts_with('$') => {
@@ -207,6 +208,7 @@ impl<'s> Derivation<'s> {
             return self.failure();
         }
         self.is_guess |= parts == VALUE;
+        self.may_stray |= parts == VALUE;
         let (then, rest) = (self.step(then), self.branches(rest, otherwise));
         self.is_guess = was_guess;
         if parts == VALUE {
@@ -223,7 +225,11 @@ impl<'s> Derivation<'s> {
             (_, Term::BinOp(left, operator @ (BinaryOp::And | BinaryOp::Or), right)) => {
                 joined(self.may_hold(left), operator.clone(), self.may_hold(right))
             }
-            (VALUE, _) => call("!true", []),
+            (VALUE, _) if first_name(condition) == Some(("value", 1)) => condition.clone(),
+            (VALUE, _) => {
+                self.may_stray = true;
+                call("!true", [])
+            }
             _ => self.failure(),
         }
     }
@@ -270,8 +276,7 @@ impl<'s> Derivation<'s> {
                 of_start | union(indexes.flatten().map(of))
             }
             Term::BinOp(left, BinaryOp::Cmp(Cmp::Eq | Cmp::Ne), right)
-                if self.knows_null
-                    && first_name(left) == Some(("value", 1))
+                if first_name(left) == Some(("value", 1))
                     && matches!(**right, Term::Call("!null", _)) =>
             {
                 0
