@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aws_lc_rs::digest;
 use bytes::Bytes;
 use ottla_job_rules::function::codec::{SchemaLookup, webhook_body};
 use ottla_job_rules::push::request::record_headers;
@@ -86,7 +87,10 @@ impl RequestRules {
         }
         let (body, format) = self.body(schemas, record)?;
         Ok(Some(PushRequest {
-            id: format!("{topic_id}_{partition}_{offset}"),
+            id: format!(
+                "{topic_id}_{partition}_{offset}_{:016x}",
+                fingerprint(record)
+            ),
             headers: record_headers((&self.source, partition), record, format, attempt)?,
             body,
         }))
@@ -143,6 +147,19 @@ impl RequestRules {
         }
         body.map_err(|why| why.to_string())
     }
+}
+
+/// Tells a record from one that had its offset before a recovery or a failover.
+fn fingerprint(record: &Record) -> u64 {
+    let mut hash = digest::Context::new(&digest::SHA256);
+    hash.update(&record.timestamp.to_be_bytes());
+    for part in [&record.key, &record.value] {
+        let length = part.as_ref().map_or(u64::MAX, |it| it.len() as u64);
+        hash.update(&length.to_be_bytes());
+        hash.update(part.as_deref().unwrap_or_default());
+    }
+    let hash = hash.finish();
+    u64::from_be_bytes(*hash.as_ref().first_chunk().expect("a hash has 32 bytes"))
 }
 
 #[cfg(test)]
@@ -227,7 +244,14 @@ mod tests {
     #[test]
     fn only_a_record_from_the_redrive_topic_has_the_id_of_its_original() {
         let id = |is_redrive| request(|_| {}, is_redrive, "1").unwrap().unwrap().id;
-        assert_eq!(id(true), "old_2_17");
-        assert_eq!(id(false), format!("{}_0_4", TopicId::ZERO));
+        assert!(id(true).starts_with("old_2_17_"));
+        assert!(id(false).starts_with(&format!("{}_0_4_", TopicId::ZERO)));
+    }
+
+    #[test]
+    fn another_record_at_the_same_offset_has_another_id() {
+        let id = |value| request(|_| {}, false, value).unwrap().unwrap().id;
+        assert_eq!(id("1"), id("1"));
+        assert_ne!(id("1"), id("2"));
     }
 }
