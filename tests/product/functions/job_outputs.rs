@@ -49,6 +49,10 @@ pub(crate) fn add(suite: &mut Suite) {
         "a_function_that_replaces_another_moves_no_key",
         replaced_function,
     );
+    suite.standalone(
+        "a_delayed_record_keeps_the_partition_of_its_key",
+        waiting_topic_of_a_table,
+    );
     suite.standalone("a_skip_and_a_pause_end_with_their_topic", deleted_topics);
 }
 
@@ -62,6 +66,16 @@ fn places(broker: &JobBroker, topic: &str, count: usize) -> BTreeSet<String> {
             .iter()
             .map(|it| format!("{} {}", it["key"], it["partition"])),
     )
+}
+
+fn waiting_topic_of_a_table() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -p 6 -c cleanup.policy=compact");
+    let create = "topic create later -c ottla.forward.to=table";
+    broker.expect_error(&format!("{create} -p 3"), "as many partitions");
+    broker.run(create);
+    broker.run("produce later -p 5 --key k --value 1");
+    assert_eq!(Vec::from_iter(places(&broker, "table", 1)), [r#""k" 5"#]);
 }
 
 fn growing_source() {

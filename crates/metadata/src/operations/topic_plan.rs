@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::extensions::jobs::FORWARD_TO;
+use ottla_protocol::extensions::links::MIRROR;
 use ottla_protocol::types::TopicId;
 
 use super::doubling::settle_growth;
@@ -14,7 +16,7 @@ use super::partition_plan::PartitionPlan;
 use super::tiering::check_tiering;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
 use crate::config::InvalidConfig;
-use crate::config::MIRROR_HISTORY;
+use crate::config::{MIRROR_HISTORY, key_index_config};
 use crate::image::TopicOrigin;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::placement::PartitionAssignment;
@@ -94,7 +96,23 @@ impl<'a> TopicPlan<'a> {
         settle_mirror(self.image, &topic.name, &history.collect(), &mut configs)?;
         settle_growth(self.image, &topic.name, &mut configs)?;
         let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
-        let assignments = self.assign(topic)?;
+        let target = self.target_to_follow(&configs);
+        let assignments = self.assign(topic, target.map(|it| it.partitions.len()))?;
+        let is_compacted = |it: &TopicImage| {
+            let policy = it.configs.get("cleanup.policy");
+            policy.is_some_and(|it| it.contains("compact"))
+        };
+        if let Some(target) = target.filter(|it| is_compacted(it))
+            && target.partitions.len() != assignments.len()
+        {
+            let text = format!(
+                "a waiting topic needs as many partitions as its compacted target {} has ({}), or a delayed record could \
+                 miss the partition of its key",
+                target.name,
+                target.partitions.len()
+            );
+            return Err(MetadataError::new(ErrorCode::InvalidPartitions, text));
+        }
         self.check_id(id)?;
         self.partitions.check_limits(&topic.name, &assignments)?;
         self.forwarding.add(&topic.name, &configs)?;
@@ -215,7 +233,18 @@ impl<'a> TopicPlan<'a> {
         Ok(())
     }
 
-    fn assign(&self, topic: &TopicSpec) -> Result<Vec<PartitionAssignment>, MetadataError> {
+    /// The target of a new waiting topic, if a key keeps its partition there only with equal numbers of partitions.
+    fn target_to_follow(&self, configs: &Configs) -> Option<&'a TopicImage> {
+        let is_copy = self.policies.is_none() || configs.contains_key(MIRROR);
+        let target = self.image.topic(configs.get(FORWARD_TO)?.trim())?;
+        (!is_copy && key_index_config(&target.configs).is_none()).then_some(target)
+    }
+
+    fn assign(
+        &self,
+        topic: &TopicSpec,
+        default_count: Option<usize>,
+    ) -> Result<Vec<PartitionAssignment>, MetadataError> {
         if !topic.assignments.is_empty() {
             return self.assign_manually(topic);
         }
@@ -226,7 +255,9 @@ impl<'a> TopicPlan<'a> {
             factor => factor,
         };
         let partitions = match topic.num_partitions {
-            -1 => self.defaults.partitions,
+            -1 => default_count
+                .and_then(|it| it.try_into().ok())
+                .unwrap_or(self.defaults.partitions),
             count => count,
         };
         if replicas < 1 {
