@@ -219,7 +219,6 @@ fn tiered() {
     east.run("produce t --value unsent");
     source.restart().expect("the broker restarts");
     west.run("link failover dr --yes");
-    west.run("link resume dr");
     TestTopic::existing(&west.0, "t").produce(500..600);
     east.run("link rejoin dr --yes");
     assert_eq!(east.values("t.unsent"), ["unsent"]);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_client::admin::AlterConfigOp;
-use ottla_protocol::extensions::links::{LinkReport, ROLE, Remedy, RoundKind};
+use ottla_protocol::extensions::links::{LinkReport, PAUSED, ROLE, Remedy, RoundKind};
 use ottla_protocol::extensions::state::StateKind;
 
 use super::error::OperatorError;
@@ -35,7 +35,11 @@ impl LinkHandle {
         }
         if prepares {
             if patterns.is_empty() {
-                self.alter(&[AlterConfigOp::new(ROLE, None)], false).await?;
+                self.alter(
+                    &[ROLE, PAUSED].map(|it| AlterConfigOp::new(it, None)),
+                    false,
+                )
+                .await?;
             }
             self.end_transactions(&mirrors).await?;
         }

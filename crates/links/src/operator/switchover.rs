@@ -10,7 +10,9 @@ use std::time::Duration;
 use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, LinkDescription, LinkedTopic};
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState};
-use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID, ROLE, RoundKind, selects};
+use ottla_protocol::extensions::links::{
+    MIRROR, MIRROR_SOURCE_ID, PAUSED, ROLE, RoundKind, selects,
+};
 use tokio::time::Instant;
 
 use super::agreement::ChangeOptions;
@@ -212,7 +214,10 @@ impl Switchover {
         self.has_closed_source = true;
         if self.options.topics.is_empty() {
             self.back
-                .alter(&[AlterConfigOp::new(ROLE, None)], false)
+                .alter(
+                    &[ROLE, PAUSED].map(|it| AlterConfigOp::new(it, None)),
+                    false,
+                )
                 .await?;
         }
         self.back.alter_topics(&Vec::from_iter(conversions)).await?;
