@@ -34,6 +34,7 @@ pub(crate) fn add(suite: &mut Suite) {
         "capture_holds_retention_and_reports_what_it_has_missed",
         retention,
     );
+    suite.standalone("capture_repeats_no_row_of_a_restored_topic", restored_topic);
     suite.standalone(
         "capture_waits_after_a_rollback_a_drop_and_a_restore",
         waiting,
@@ -300,6 +301,20 @@ fn retention() {
     broker.run("job resume c");
     assert_eq!(lake.column(&broker, "value"), ["1", "5"]);
     broker.expect_job("c", "3 offsets were deleted before they were captured");
+}
+
+fn restored_topic() {
+    let (lake, broker) = Lake::start();
+    broker.run("capture create c --topic in --every 100ms");
+    broker.feed("1\n2\n");
+    assert_eq!(lake.column(&broker, "value"), ["1", "2"]);
+    let file = lake.0.path().join("backup").display().to_string();
+    broker.run(&format!("backup {file}"));
+    broker.run("topic delete in --yes");
+    broker.run(&format!("restore {file} --topic in"));
+    broker.run("job resume c");
+    broker.feed("3");
+    assert_eq!(lake.column(&broker, "value"), ["1", "2", "3"]);
 }
 
 fn waiting() {

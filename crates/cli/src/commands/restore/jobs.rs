@@ -4,7 +4,9 @@ use ottla_client::admin::{AlterConfigOp, ConfigResource, Job};
 use ottla_client::{Client, ClientError};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
-use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, PLACEMENT, job_source};
+use ottla_protocol::extensions::job_definition::{
+    OPERATING_CONFIGS, PLACEMENT, RESTART, job_source,
+};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
     EXPECTED_OFFSETS, ID_PREFIX, JOB_PRINCIPAL, MISSED, NO_USER, OWN_USER, PAUSED, is_job_config,
@@ -190,6 +192,17 @@ pub(super) async fn pause_all(
             .admin()
             .set_job_paused(&job.group(), true, false)
             .await?;
+    }
+    Ok(())
+}
+
+/// A capture would take its restored topic for a new one, and add the rows that its table already has.
+pub(super) async fn continue_tables(client: &Client, live: &[Job]) -> Result<(), ClientError> {
+    let restart = format!("{}:table", ottla_platform::clock::system().now_ms());
+    let change = [AlterConfigOp::new(RESTART, Some(&restart))];
+    for job in live.iter().filter(|it| it.kind == JobKind::Capture) {
+        let group = ConfigResource::Group(job.group());
+        client.admin().alter_configs(&group, &change, false).await?;
     }
     Ok(())
 }

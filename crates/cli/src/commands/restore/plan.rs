@@ -135,6 +135,7 @@ impl RestorePlan {
         topics::create(client, &self.topics).await?;
         if self.contents.keeps_offsets {
             batches::append(client, source, &self.contents, &self.progress).await?;
+            jobs::continue_tables(client, &self.live_jobs).await?;
         } else {
             records::produce(client, source, &self.contents, &self.progress).await?;
         }
