@@ -7,6 +7,7 @@ use ottla_tests::registry::RegistryClient;
 use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
 use serde_json::{Value, json};
 
+use crate::product::common::run::ottla_line;
 use crate::product::gateway::run::cluster_path;
 use crate::product::security::authorization_server::{now, shared};
 use crate::product::security::clients::{self, Credentials};
@@ -70,12 +71,9 @@ fn a_job_does_not_evade_an_acl_that_denies_a_group() {
         assert_eq!(response.status, 201, "{}", response.body);
     };
     create("topics", &json!({"topic_name": "salaries"}));
-    for (principal, permission) in [("User:*", "ALLOW"), ("Group:contractors", "DENY")] {
-        let acl = json!({
-            "resource_type": "TOPIC", "resource_name": "salaries", "pattern_type": "LITERAL",
-            "principal": principal, "host": "*", "operation": "WRITE", "permission": permission,
-        });
-        create("acls", &acl);
+    for who in ["--deny Group:contractors", "--allow User:*"] {
+        let create = format!("acl create {who} --operation write --topic salaries");
+        ottla_line(&broker, &create).succeed();
     }
     let target = json!({"name": "ottla.forward.to", "value": "salaries"});
     let waiting = json!({"topic_name": "later", "configs": [target]});

@@ -203,9 +203,9 @@ mod tests {
                 }
             }
         }
-        let mut batches = read(FailingSource(b"a\nb\n"));
+        let mut batches = read(FailingSource(b"one\ntwo\n"));
         let first = batches.blocking_recv().unwrap().unwrap();
-        assert_eq!(first.lines().collect::<Vec<_>>(), [b"a", b"b"]);
+        assert_eq!(first.lines().collect::<Vec<_>>(), [b"one", b"two"]);
         assert!(batches.blocking_recv().unwrap().is_err());
         assert!(batches.blocking_recv().is_none());
     }
