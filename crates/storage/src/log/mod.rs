@@ -11,6 +11,7 @@
 
 mod catch_up;
 mod cleaning;
+mod cleaning_need;
 mod close;
 mod committed;
 mod compacted_file;
