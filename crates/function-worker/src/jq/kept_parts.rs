@@ -4,8 +4,6 @@
 //! in all records, so that the format of the target does not depend on the data. Any syntax that is not listed here
 //! counts as a change.
 
-use std::thread;
-
 use jaq_core::load;
 use jaq_core::load::lex::StrPart;
 use jaq_core::load::parse::{BinaryOp, Term};
@@ -16,7 +14,6 @@ use ottla_protocol::extensions::job_definition::PartFormat;
 
 /// These functions return their input or nothing.
 const PASSING: [&str; 6] = ["select", "empty", "error", "debug", "stderr", "values"];
-const STACK_BYTES_PER_LEVEL: usize = 32 << 10;
 
 pub(super) struct KeptParts {
     /// Whether the key and the value have a schema, and the program may change them.
@@ -47,14 +44,9 @@ impl KeptParts {
     }
 }
 
-/// Whether a jq program leaves every key as it is. This needs no worker, because it only parses the text.
+/// Whether a jq program leaves every key as it is. It only parses the text, but recurses as deeply as that is nested.
 pub fn keeps_keys(code: &str) -> bool {
-    // The parser and the analysis are recursive, and each character can begin a level.
-    let thread = thread::Builder::new().stack_size((code.len() + 64) * STACK_BYTES_PER_LEVEL);
-    thread::scope(|scope| {
-        let parsing = thread.spawn_scoped(scope, || keeps_member(code, "key"));
-        parsing.is_ok_and(|it| it.join().unwrap_or(false))
-    })
+    keeps_member(code, "key")
 }
 
 /// `member` is `key` or `value`.

@@ -1,9 +1,9 @@
 //! Keeps each key of a topic in one partition, when a new function writes to the topic or when it gets expected offsets.
 
 use std::collections::BTreeMap;
+use std::thread;
 
 use ottla_client::{Client, ClientError, IsolationLevel};
-use ottla_function_worker::keeps_keys;
 use ottla_job_rules::placement::base_of_keys;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::partitioner::partition_for_key;
@@ -16,6 +16,8 @@ use crate::scan;
 /// The keys come from this many offsets at the end of this many partitions.
 const OFFSETS_READ: i64 = 100;
 const PARTITIONS_READ: usize = 32;
+/// Each character of a program can begin a level of nesting.
+const STACK_BYTES_PER_CHARACTER: usize = 32 << 10;
 
 /// Returns the value of `ottla.job.placement`, or `None` if the default rule is good for all targets.
 ///
@@ -50,6 +52,15 @@ pub(in crate::commands) async fn new_placement(
         items.extend(base.map(|it| format!("{target}:{it}")));
     }
     Ok((!items.is_empty()).then(|| items.join(",")))
+}
+
+/// A program that is too long to examine may change keys.
+fn keeps_keys(code: &str) -> bool {
+    let thread = thread::Builder::new().stack_size((code.len() + 64) * STACK_BYTES_PER_CHARACTER);
+    thread::scope(|scope| {
+        let parsing = thread.spawn_scoped(scope, || ottla_function_worker::keeps_keys(code));
+        parsing.is_ok_and(|it| it.join().unwrap_or(false))
+    })
 }
 
 /// Fails if a recent key of the topic is not in the partition in which expected offsets would look for it.
