@@ -35,7 +35,7 @@ async fn run_host(handle: BrokerHandle) -> turmoil::Result {
     let config = config_of(
         1,
         HOST,
-        &[],
+        &[HOST.to_owned()],
         vec!["offsets.topic.num.partitions=1".to_owned()],
     );
     let service = LinkService {
