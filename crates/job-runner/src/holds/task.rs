@@ -52,7 +52,13 @@ pub(crate) async fn run(runner: Arc<JobRunner>) {
         sleep(interval.min(SHORT_INTERVAL)).await;
         let short = short_spaces(&runner).await;
         if !short.is_empty() || Instant::now() >= due_at {
-            due_at = Instant::now() + interval;
+            // The round after a shortage lets partitions accept records again, so it must follow soon.
+            due_at = Instant::now()
+                + if short.is_empty() {
+                    interval
+                } else {
+                    Duration::ZERO
+                };
             watched = Box::pin(round(&runner, &short, watched)).await;
         }
     }
