@@ -198,6 +198,9 @@ fn tombstones() {
         ),
         (".key = (.value.id | tostring)", "unknown"),
         (".key = .headers.missing", "unknown"),
+        (r#".key = .headers.missing + "/" + .key"#, "unknown"),
+        ("{key: (.headers.missing + .key), value}", "unknown"),
+        (r#".key = .headers.id + "/" + .key"#, "out 7/Ann 1"),
         ("{key: .value.id, value}", "unknown"),
         (".value.id as $id | def id: $id; .key = (1 | id)", "unknown"),
         (

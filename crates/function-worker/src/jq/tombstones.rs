@@ -7,10 +7,12 @@
 //! | filters by the value | is left out, and the results get no headers |
 //! | chooses the topic by the value | chooses all targets, and the results get no headers |
 //! | sets a header from the value | removes that header |
+//! | sets the key from a header | fails if the tombstone lacks that header |
 //! | sets the key from the value, or has any form that is not listed here | fails |
 //!
 //! The terms are those of [`super::terms`], where the variables of operands have names without `$`.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use jaq_core::load::lex::StrPart;
@@ -34,6 +36,8 @@ struct Derivation<'s> {
     /// The step is in a branch that the value chooses.
     is_guess: bool,
     failing_steps: usize,
+    /// The paths of single headers that [`Derivation::parts`] has met.
+    headers_read: RefCell<Vec<Term<'s>>>,
     /// The members of the record that were set from its value.
     from_value: BTreeSet<&'s str>,
     /// A pattern has no name, and stands for all variables.
@@ -132,7 +136,9 @@ impl<'s> Derivation<'s> {
                 if is_null && first_name(&arguments[0]) == Some(("key", 1)) {
                     return call("del", [member_path("key")]);
                 }
-                return self.assignment(term, &arguments[0], parts);
+                let source = self.requiring_headers(member_of(&arguments[0]), source);
+                let term = binding(source, pattern.clone(), body.clone());
+                return self.assignment(&term, &arguments[0], parts);
             }
             (Pattern::Var(name), _) if !name.starts_with('$') => {
                 return binding(self.step(source), pattern.clone(), self.step(body));
@@ -177,7 +183,7 @@ impl<'s> Derivation<'s> {
         let member = literal(name);
         let is_copy = member.is_some_and(|it| first_name(content) == Some((it, 1)));
         let content = if is_copy || self.is_known(member, self.parts(content, true)) {
-            content.clone()
+            self.requiring_headers(member, content)
         } else {
             self.from_value.extend(member);
             match member {
@@ -187,6 +193,20 @@ impl<'s> Derivation<'s> {
             }
         };
         Term::Obj(vec![(name.clone(), Some(content))])
+    }
+
+    /// The new content of a member. For the key, it fails unless the tombstone has each header that it uses.
+    fn requiring_headers(&self, member: Option<&str>, content: &Term<'s>) -> Term<'s> {
+        self.headers_read.take();
+        if member == Some("key") {
+            self.parts(content, true);
+        }
+        let headers = self.headers_read.take().into_iter();
+        headers.fold(content.clone(), |content, header| {
+            let is_missing = joined(header, BinaryOp::Cmp(Cmp::Eq), call("!null", []));
+            let failure = call("error", [text(UNKNOWN_KEY)]);
+            Term::IfThenElse(vec![(is_missing, failure)], Some(Box::new(content)))
+        })
     }
 
     /// Whether a tombstone has all that is needed to set this member from these parts.
@@ -269,6 +289,10 @@ impl<'s> Derivation<'s> {
                     Some(("key", _)) => of_input(KEY),
                     Some((name, _)) if name == "value" || self.from_value.contains(name) => {
                         of_input(VALUE)
+                    }
+                    Some(("headers", 2)) if has_record => {
+                        self.headers_read.borrow_mut().push(term.clone());
+                        0
                     }
                     Some(_) => 0,
                     None => of(start),
