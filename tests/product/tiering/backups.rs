@@ -42,6 +42,7 @@ pub(crate) fn add(suite: &mut Suite) {
         "a_restore_from_the_store_keeps_records_that_have_expired",
         expired,
     );
+    suite.standalone("the_jobs_of_a_restored_topic_repeat_nothing", readers);
     suite.standalone("a_backup_is_deleted_only_when_nothing_needs_it", cleanup);
     suite.standalone(
         "repartition_records_stay_until_a_round_has_passed_them",
@@ -245,6 +246,25 @@ fn whole_cluster() {
     assert_eq!(kept.sum::<Result<f64, _>>(), Ok(0.0));
     run(&at, "store restore-topic table --as second --yes");
     assert_eq!(table(&at, "second"), table(&at, "table"));
+}
+
+fn readers() {
+    let store = DirectoryStore::new();
+    let broker = start(on_demand(&store));
+    run(&broker, "topic create in out");
+    run(&broker, "function create f --topic in --to out --jq .");
+    run(&broker, "produce in --value 1");
+    run(&broker, "consume out -f earliest -n 1");
+    run(&broker, "store backup");
+    run(&broker, "topic delete in --yes");
+    run(&broker, "store restore-topic in --yes").expect_text("Job f reads this topic");
+    run(
+        &broker,
+        "group reset-offsets ottla.job.f --topic in --to latest --execute",
+    );
+    run(&broker, "job resume f");
+    run(&broker, "produce in --value 2");
+    run(&broker, "consume out -f earliest -n 2").expect_lines(&["1", "2"]);
 }
 
 fn expired() {

@@ -197,7 +197,10 @@ pub(super) async fn pause_all(
 }
 
 /// A capture would take its restored topic for a new one, and add the rows that its table already has.
-pub(super) async fn continue_tables(client: &Client, live: &[Job]) -> Result<(), ClientError> {
+pub(in crate::commands) async fn continue_tables(
+    client: &Client,
+    live: &[Job],
+) -> Result<(), ClientError> {
     let restart = format!("{}:table", ottla_platform::clock::system().now_ms());
     let change = [AlterConfigOp::new(RESTART, Some(&restart))];
     for job in live.iter().filter(|it| it.kind == JobKind::Capture) {

@@ -16,7 +16,7 @@
 
 mod batches;
 mod contents;
-mod jobs;
+pub(super) mod jobs;
 mod plan;
 mod records;
 mod report;

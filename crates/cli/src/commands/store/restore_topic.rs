@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
+use ottla_client::admin::Job;
 use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::extensions::store_command::{
     RestoreTopic, RestoredTopic, SourceState, StoreCommand,
@@ -14,6 +16,7 @@ use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::{Instant, sleep};
 
 use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, check_loss, print_plan};
+use crate::commands::restore::jobs::continue_tables;
 use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -94,7 +97,11 @@ impl RestoreTopicArgs {
             message!("topic {name} has already been restored; nothing was changed");
             return Ok(());
         }
-        print_plan(&plan_lines(&self.topic, &plan))?;
+        let (admin, mut lines) = (session.client.admin(), plan_lines(&self.topic, &plan));
+        let mut readers = admin.jobs().await?;
+        readers.retain(|it| it.kind != JobKind::Forward && *it.topic == *request.name);
+        lines.extend(readers.iter().map(reader_line));
+        print_plan(&lines)?;
         check_loss(
             plan.partitions.iter().any(|it| it.missing_segments > 0),
             self.accept_loss,
@@ -105,6 +112,10 @@ impl RestoreTopicArgs {
         ))? {
             return Ok(());
         }
+        for job in &readers {
+            admin.set_job_paused(&job.group(), true, false).await?;
+        }
+        continue_tables(&session.client, &readers).await?;
         (request.id, request.dry_run) = (Some(plan.source_id), false);
         let restored: RestoredTopic = session
             .send(&StoreCommand::RestoreTopic(request.clone()))
@@ -116,6 +127,20 @@ impl RestoreTopicArgs {
         message!("restored topic {name}");
         Ok(())
     }
+}
+
+fn reader_line(job: &Job) -> String {
+    let next = match job.kind {
+        JobKind::Capture => "it continues at the offsets of its table".to_owned(),
+        JobKind::Forward | JobKind::Function | JobKind::Push => format!(
+            "it processes all records again, unless you first give it a position with `ottla group reset-offsets {}`",
+            job.group()
+        ),
+    };
+    format!(
+        "Job {} reads this topic, and will be paused. When you resume it with `ottla job resume`, {next}.",
+        job.name
+    )
 }
 
 fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
