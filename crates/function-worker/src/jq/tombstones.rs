@@ -63,7 +63,7 @@ impl<'s> Derivation<'s> {
             Term::Id => Term::Id,
             Term::Var(name) if !name.starts_with('$') => term.clone(),
             Term::BinOp(source, BinaryOp::Pipe(Some(pattern)), body) => {
-                self.bound(term, (source, pattern), body)
+                self.bound((source, pattern), body)
             }
             Term::BinOp(
                 left,
@@ -123,12 +123,7 @@ impl<'s> Derivation<'s> {
     }
 
     /// If a variable has a part of the value, it is not bound. A step that still needs it then does not compile.
-    fn bound(
-        &mut self,
-        term: &Term<'s>,
-        (source, pattern): (&Term<'s>, &Pattern<'s>),
-        body: &Term<'s>,
-    ) -> Term<'s> {
+    fn bound(&mut self, (source, pattern): (&Term<'s>, &Pattern<'s>), body: &Term<'s>) -> Term<'s> {
         let parts = self.parts(source, true);
         let name = match (pattern, body) {
             (_, Term::Call("!replace", arguments)) => {
