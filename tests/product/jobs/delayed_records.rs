@@ -229,7 +229,7 @@ fn life_cycle() {
 /// The transaction that fails has already written to another partition.
 fn rejected() {
     let broker = JobBroker::start();
-    broker.run("topic create now -p 2 -c cleanup.policy=compact");
+    broker.run("topic create now -c cleanup.policy=compact");
     broker.run("topic create dead -c max.message.bytes=100");
     broker.run("topic create later -c ottla.forward.to=now");
     broker.run("job pause forward.later");
