@@ -250,7 +250,7 @@ fn whole_cluster() {
 
 fn readers() {
     let store = DirectoryStore::new();
-    let broker = start(on_demand(&store));
+    let broker = start(on_demand(&store).with("ottla.remote.delete.delay.ms", "3600000"));
     run(&broker, "topic create in out");
     run(&broker, "function create f --topic in --to out --jq .");
     run(&broker, "produce in --value 1");
