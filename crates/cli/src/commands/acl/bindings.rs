@@ -44,7 +44,10 @@ pub(in crate::commands) fn binding(acl: &AclEntry) -> AclBinding {
 
 /// Fits only this ACL.
 pub(in crate::commands) fn exact_filter(acl: &AclEntry) -> AclBindingFilter {
-    let acl = binding(acl);
+    filter_of(binding(acl))
+}
+
+pub(in crate::commands) fn filter_of(acl: AclBinding) -> AclBindingFilter {
     AclBindingFilter {
         resource_type: acl.resource_type,
         pattern_type: acl.pattern_type,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use ottla_client::admin::{
-    AclBinding, AclBindingFilter, CommittedOffset, ConfigResource, PasswordChange, QuotaChange,
-    QuotaEntityParts, SHARE_GROUP, ScramAlteration,
+    AclBinding, CommittedOffset, ConfigResource, PasswordChange, QuotaChange, QuotaEntityParts,
+    SHARE_GROUP, ScramAlteration,
 };
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_metadata::acl::{ROLE_PREFIX, ResourceType};
@@ -15,6 +15,7 @@ use ottla_protocol::{ErrorCode, Offset};
 use ottla_security::sasl::ScramMechanism;
 use ottla_security::secret::Secret;
 
+use crate::commands::acl::bindings::filter_of;
 use crate::commands::backup::collect::offsets_of;
 use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
 use crate::failure::CommandError;
@@ -302,15 +303,7 @@ pub(super) async fn acls_of_records(
 }
 
 pub(super) async fn delete_acls(client: &Client, acls: Vec<AclBinding>) -> Result<(), ClientError> {
-    let filters = acls.into_iter().map(|acl| AclBindingFilter {
-        resource_type: acl.resource_type,
-        pattern_type: acl.pattern_type,
-        resource_name: Some(acl.resource_name),
-        principal: Some(acl.principal),
-        host: Some(acl.host),
-        operation: acl.operation,
-        permission: acl.permission,
-    });
+    let filters = acls.into_iter().map(filter_of);
     let deleted = client.admin().delete_acls(&Vec::from_iter(filters)).await?;
     deleted.into_iter().try_for_each(|it| it.map(drop))
 }
