@@ -118,6 +118,20 @@ pub enum PlantedBug {
     LookupWithoutConfirmation,
     /// A lookup is not repeated although compaction may have replaced its record.
     NoSecondSearch,
+    /// A broker counts as alive although it cannot open connections.
+    OneDirectionIsEnough,
+    /// A leader goes on although its followers cannot connect to it.
+    CutOffLeaderServes,
+    /// A broker that is fenced keeps its partitions and its clients.
+    FencedLeaderStays,
+    /// The followers of a new partition vote before they know its voters.
+    FounderVotesEmpty,
+    /// The leader of an idle partition rejects the pre-votes of a later term.
+    LaterTermIgnored,
+    /// A replica campaigns only by the membership that it knows to be committed.
+    ElectionByAppliedMembers,
+    /// Two brokers that cannot connect directly do not use a third one.
+    NoRelay,
 }
 
 impl PlantedBug {
@@ -140,7 +154,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 56] = [
+        pub const ALL: [PlantedBug; 63] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -197,6 +211,13 @@ mod sim {
             PlantedBug::LookupOfUncommitted,
             PlantedBug::LookupWithoutConfirmation,
             PlantedBug::NoSecondSearch,
+            PlantedBug::OneDirectionIsEnough,
+            PlantedBug::CutOffLeaderServes,
+            PlantedBug::FencedLeaderStays,
+            PlantedBug::FounderVotesEmpty,
+            PlantedBug::LaterTermIgnored,
+            PlantedBug::ElectionByAppliedMembers,
+            PlantedBug::NoRelay,
         ];
 
         /// Whether it is active.
@@ -268,6 +289,13 @@ mod sim {
                 PlantedBug::LookupOfUncommitted => "lookup-of-uncommitted",
                 PlantedBug::LookupWithoutConfirmation => "lookup-without-confirmation",
                 PlantedBug::NoSecondSearch => "no-second-search",
+                PlantedBug::OneDirectionIsEnough => "one-direction-is-enough",
+                PlantedBug::CutOffLeaderServes => "cut-off-leader-serves",
+                PlantedBug::FencedLeaderStays => "fenced-leader-stays",
+                PlantedBug::FounderVotesEmpty => "founder-votes-empty",
+                PlantedBug::LaterTermIgnored => "later-term-ignored",
+                PlantedBug::ElectionByAppliedMembers => "election-by-applied-members",
+                PlantedBug::NoRelay => "no-relay",
             }
         }
     }

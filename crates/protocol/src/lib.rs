@@ -52,4 +52,5 @@ pub mod wire;
 mod wire_vectors;
 
 pub use error::ErrorCode;
+pub use response_errors::ErrorCodes;
 pub use types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, ProducerEpoch, TopicId};

@@ -13,10 +13,10 @@ use crate::frame_writer::{FrameTooLarge, FrameWriter};
 use crate::header::{RequestHeader, write_response_header};
 use crate::messages::Encodable;
 
-mod types {
+pub(crate) mod types {
     //! The type of each variant of [`super::Response`]: kafka-protocol's, except for Fetch.
-    pub(super) use crate::fetch::FetchResponse;
-    pub(super) use crate::messages::{
+    pub(crate) use crate::fetch::FetchResponse;
+    pub(crate) use crate::messages::{
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AlterClientQuotasResponse, AlterConfigsResponse, AlterPartitionReassignmentsResponse,
         AlterReplicaLogDirsResponse, AlterShareGroupOffsetsResponse,

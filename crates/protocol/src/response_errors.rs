@@ -1,11 +1,25 @@
-//! Finds the error codes in a response, for metrics.
+//! Finds the error codes in a response.
 //!
 //! Where they are follows from Kafka's schemas: `build.rs` generates `each_error!` from `facts/messages.tsv`.
 
+use crate::ErrorCode;
 use crate::api::for_each_api;
-use crate::response::Response;
+use crate::response::{Response, types};
 
 include!(concat!(env!("OUT_DIR"), "/response_errors.rs"));
+
+/// A response, which may have error codes at several levels.
+pub trait ErrorCodes {
+    /// Calls `on_error` with each error code that is not 0.
+    fn for_each_error(&self, on_error: impl FnMut(i16));
+
+    /// Whether this is among the errors.
+    fn has_error(&self, error: ErrorCode) -> bool {
+        let mut is_found = false;
+        self.for_each_error(|code| is_found |= code == error.code());
+        is_found
+    }
+}
 
 macro_rules! define_each_error {
     ($(
@@ -13,16 +27,21 @@ macro_rules! define_each_error {
         $name:ident = $key:literal, $request:ident => $response:ident,
         $min:literal ..= $max:literal, advertised $advertised:literal, flexible $flexible:literal;
     )+) => {
-        impl Response {
-            /// Calls `on_error` with each error code of the response that is not 0.
-            pub fn for_each_error(&self, mut on_error: impl FnMut(i16)) {
+        $(impl ErrorCodes for types::$response {
+            fn for_each_error(&self, mut on_error: impl FnMut(i16)) {
                 let mut check = |code: i16| {
                     if code != 0 {
                         on_error(code);
                     }
                 };
+                each_error!($response, self, check);
+            }
+        })+
+
+        impl ErrorCodes for Response {
+            fn for_each_error(&self, on_error: impl FnMut(i16)) {
                 match self {
-                    $(Response::$name(body) => each_error!($response, body, check),)+
+                    $(Response::$name(body) => body.for_each_error(on_error),)+
                 }
             }
         }

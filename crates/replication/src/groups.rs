@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use openraft::Config;
 use openraft::vote::RaftTerm;
 use ottla_platform::clock::Clock;
+use ottla_platform::planted::PlantedBug;
 use ottla_platform::work::blocking;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
@@ -134,8 +135,8 @@ impl RaftGroups {
         // A lost vote counts as well.
         let fresh = fresh && !log.vote_may_be_stale();
         if let ReplicaStart::Created(founders) = &spec.start
-            && !fresh
             && log.state().last.is_none()
+            && (founders[0].node == me || !PlantedBug::FounderVotesEmpty.is_active())
         {
             bootstrap_log(&log, founders);
         }
@@ -161,13 +162,9 @@ impl RaftGroups {
             let state = Arc::clone(&partition.state);
             blocking(move || state.catch_up.start()).await??;
         }
-        let founders = match spec.start {
-            ReplicaStart::Created(founders) if fresh => founders,
-            ReplicaStart::Created(_) | ReplicaStart::Added | ReplicaStart::Existing => Vec::new(),
-        };
         let is_me = |keys: &[ReplicaKey]| keys.len() == 1 && keys[0].node == me;
         partition.state.membership.plan_sole_replica(is_me(&voters));
-        let is_only = !joins && partition.state.membership.is_only_voter() || is_me(&founders);
+        let is_only = !joins && partition.state.membership.is_only_voter();
         if is_only && !me.is_witness() && !partition.state.catch_up.may_vote() {
             let state = Arc::clone(&partition.state);
             blocking(move || state.catch_up.accept_loss_in_wal()).await??;
@@ -194,7 +191,7 @@ impl RaftGroups {
                 peers,
             ));
         }
-        if is_only && let Err(error) = self.elect_only_member(&partition, &founders).await {
+        if is_only && let Err(error) = self.elect_only_member(&partition).await {
             // Closing may fail as well, for lack of space; the first error is the one to report.
             let _ = stop_group(partition, Log::close).await;
             return Err(error);
@@ -205,7 +202,6 @@ impl RaftGroups {
                 voters: voters.into(),
                 learners: Arc::default(),
                 validity: held,
-                bootstrap_replicas: founders.into(),
             };
             cluster.add_group(identity.group_id, replica);
         }
@@ -376,20 +372,11 @@ impl RaftGroups {
     }
 
     /// Elects the only member of a group; waits until it leads and its first entry is committed.
-    async fn elect_only_member(
-        &self,
-        partition: &Partition,
-        founders: &[ReplicaKey],
-    ) -> Result<(), OpenPartitionError> {
+    async fn elect_only_member(&self, partition: &Partition) -> Result<(), OpenPartitionError> {
         let stopped = |error: &dyn std::fmt::Display| OpenPartitionError::Raft(error.to_string());
         let mut leadership = partition.state.leadership.watch();
-        if founders.is_empty() {
-            let asked = partition.raft.trigger().elect(false).await;
-            asked.map_err(|error| stopped(&error))?;
-        } else {
-            let started = partition.raft.initialize(to_raft_nodes(founders)).await;
-            started.map_err(|error| stopped(&error))?;
-        }
+        let asked = partition.raft.trigger().elect(false).await;
+        asked.map_err(|error| stopped(&error))?;
         let settled =
             leadership.wait_for(|now| now.leader == Some(self.node_id) && now.is_established);
         match tokio::time::timeout(SOLE_ELECTION_TIMEOUT, settled).await {
@@ -456,9 +443,8 @@ impl RaftGroups {
     }
 }
 
-/// Bootstraps a group's log directly. This replica had voted, and a crash came before its first entry was
-/// written: openraft does not bootstrap a group then. If all replicas are in that state, none knows of the
-/// others, and no leader is ever elected.
+/// Writes the first entry of a new group, which names its voters. Every founder does so before it takes part, so that any
+/// majority of them can elect a leader.
 fn bootstrap_log(log: &Log, founders: &[ReplicaKey]) {
     let members = encode_members(founders);
     let first = LogId {

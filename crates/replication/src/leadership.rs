@@ -7,7 +7,6 @@ use std::sync::Arc;
 use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ChangeMembers;
 use openraft::raft::VoteRequest;
-use openraft::vote::RaftTerm;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 use ottla_storage::LogIndex;
@@ -19,8 +18,7 @@ use crate::partition::Partition;
 use crate::raft_rpc::PeerVoteRequest;
 use crate::type_config::TypeConfig;
 use crate::types::{
-    DirectoryId, RaftLogId, RaftNodeId, Term, Vote, next_index_after, to_member_set,
-    to_raft_log_id, to_raft_nodes,
+    DirectoryId, RaftLogId, RaftNodeId, Term, Vote, next_index_after, to_member_set, to_raft_log_id,
 };
 
 /// The round trips after which a leader has had the vote request of its successor, even if that lacked the last entries.
@@ -40,17 +38,6 @@ impl Partition {
         let lost = leadership.wait_for(|now| now.leader != me || now.term != epoch);
         // A closed group has no leader either.
         let _ = lost.await;
-    }
-
-    /// Bootstraps the group with these members, unless that has been done.
-    pub(crate) async fn bootstrap(&self, members: &[ReplicaKey]) {
-        if let Err(reason) = self.raft.initialize(to_raft_nodes(members)).await {
-            tracing::debug!(
-                partition = %self.log().name(), %reason,
-                "Did not initialize replication for the partition; this is normal if replication was \
-                 initialized earlier"
-            );
-        }
     }
 
     /// Whether the whole local log is committed and applied.
@@ -138,24 +125,21 @@ impl Partition {
         !self.state.membership.is_only_voter() && self.state.leadership.may_have_granted_lease()
     }
 
-    /// Makes a leader whose successor did not take over a follower again, so that it can start an election.
+    /// Makes this leader a follower in a later term, unless that term has a leader already, and fails the writes that wait.
     ///
-    /// During the transfer it sends nothing to its followers: it does not even notice that the successor
-    /// has lost entries in a power failure. It votes for nobody in the next term. A vote for another replica
-    /// would reach that one in a response, and if it still led an earlier term, openraft would let it go on.
-    pub(crate) async fn step_down(&self) {
-        if self.state.membership.is_only_voter() {
-            return;
-        }
+    /// It votes for nobody in that term. A vote for another replica would reach that one in a response, and if it still led
+    /// an earlier term, openraft would let it go on.
+    pub(crate) async fn step_down(&self, term: LeaderEpoch) {
         let _turn = self.take_raft_turn();
-        let term = Term(self.leader_epoch()).next();
-        let vote = Vote::new(term, RaftNodeId(NodeId::NONE.0));
+        let vote = Vote::new(Term(term), RaftNodeId(NodeId::NONE.0));
         match self.raft.vote(self.own_vote_request(vote)).await {
-            Ok(_) => {
+            Ok(response) if response.vote_granted => {
+                self.state.commits.truncated(LogIndex::ZERO);
                 tracing::info!(partition = %self.log().name(),
-                    "The leadership transfer timed out, so this broker stepped down as the partition's \
-                     leader to start a new election")
+                    "Stepped down as the partition's leader, because this broker could neither commit records \
+                     nor hand over, or because another broker has begun an election")
             }
+            Ok(_) => {}
             Err(reason) => {
                 tracing::debug!(partition = %self.log().name(), %reason, "Could not step down as leader")
             }

@@ -173,6 +173,8 @@ pub(crate) fn next_step(
         }
         if voters.contains(&me) && !wanted_voters.contains(&me) {
             wanted_voters.insert(me);
+            // Two votes on one broker would fail together.
+            wanted_voters.remove(&me.witness());
             if voters == wanted_voters {
                 return successor.map(MembershipStep::TransferLeadership);
             }
@@ -263,6 +265,21 @@ mod tests {
         let now = members(&[1, 2, 3], &[]);
         let successor = next_step(NodeId(2), &now, &wanted, |_| true, None);
         assert_eq!(successor, Some(MembershipStep::SetVoters(set(&[2, 3]))));
+    }
+
+    #[test]
+    fn a_leader_whose_broker_becomes_the_witness_never_has_two_votes() {
+        let (old, new) = (NodeId(3).witness().0, ME.witness().0);
+        let wanted = members(&[2, 3, new], &[]);
+        let step = |me, now| next_step(NodeId(me), &now, &wanted, |_| true, Some(NodeId(2)));
+        let votes = |nodes: &[i32]| Some(MembershipStep::SetVoters(set(nodes)));
+        assert_eq!(step(1, members(&[1, 2, old], &[3, new])), votes(&[1, 2, 3]));
+        let hands_over = Some(MembershipStep::TransferLeadership(NodeId(2)));
+        assert_eq!(step(1, members(&[1, 2, 3], &[old, new])), hands_over);
+        assert_eq!(
+            step(2, members(&[1, 2, 3], &[old, new])),
+            votes(&[2, 3, new])
+        );
     }
 
     #[test]

@@ -5,16 +5,94 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::FutureExt;
-use tokio::io::ReadBuf;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use turmoil::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::ListenOptions;
+use crate::sim::LinkFault;
 
 /// A connected socket: reads and writes through tokio's traits.
-pub type Socket = TcpStream;
+#[derive(Debug)]
+pub struct Socket {
+    stream: TcpStream,
+    /// This host has opened the connection.
+    has_opened: bool,
+    /// A write was lost, so nothing after it arrives either.
+    is_stuck: bool,
+}
+
+impl Socket {
+    fn new(stream: TcpStream, has_opened: bool) -> Socket {
+        Socket {
+            stream,
+            has_opened,
+            is_stuck: false,
+        }
+    }
+
+    /// # Errors
+    /// None.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.stream.local_addr()
+    }
+
+    /// Only clients use this, whose connections have no faults of their own.
+    pub fn into_split(self) -> (OwnedReadHalf, OwnedWriteHalf) {
+        self.stream.into_split()
+    }
+
+    pub(super) fn poll_peek(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<usize>> {
+        self.stream.poll_peek(context, buffer)
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let stream = &self.stream;
+        let addresses = || {
+            Some((
+                stream.local_addr().ok()?.ip(),
+                stream.peer_addr().ok()?.ip(),
+            ))
+        };
+        if self.is_stuck || LinkFault::loses(addresses, self.has_opened, bytes.len()) {
+            self.is_stuck = true;
+            return Poll::Ready(Ok(bytes.len()));
+        }
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
 
 /// Accepts connections on one address.
 pub struct Listener {
@@ -57,7 +135,8 @@ impl Listener {
     /// # Errors
     /// None.
     pub async fn accept(&self) -> io::Result<(Socket, SocketAddr)> {
-        self.inner.accept().await
+        let (stream, address) = self.inner.accept().await?;
+        Ok((Socket::new(stream, false), address))
     }
 }
 
@@ -99,7 +178,7 @@ impl BoundAddress {
 /// # Errors
 /// Nothing listens there.
 pub async fn connect(host: &str, port: u16) -> io::Result<Socket> {
-    TcpStream::connect((host, port)).await
+    Ok(Socket::new(TcpStream::connect((host, port)).await?, true))
 }
 
 /// Whether a client's connection may be kept: always.

@@ -12,6 +12,8 @@ mod disk;
 mod file;
 mod inode;
 #[cfg(ottla_sim)]
+mod links;
+#[cfg(ottla_sim)]
 mod random;
 #[cfg(test)]
 mod tests;
@@ -22,5 +24,7 @@ pub use clock::SimClock;
 #[cfg(ottla_sim)]
 pub use conditions::HostConditions;
 pub use disk::{SimDisk, SimFaults};
+#[cfg(ottla_sim)]
+pub use links::LinkFault;
 #[cfg(ottla_sim)]
 pub use random::{set_seed, with_random};

@@ -1,7 +1,7 @@
 //! Ottla's own administration protocol. It adds no API to Kafka's protocol, but uses tagged fields and configs.
 //!
 //! - [`table`] lists every extension with its carrier and permission, and has the rule for adding one.
-//! - [`connection_report`], [`delay_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and
+//! - [`connection_report`], [`delay_report`], [`disk_report`], [`network_report`], [`placement`], [`recovery`], [`store_report`] and
 //!   [`store_command`] define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
@@ -20,6 +20,7 @@ pub mod jobs;
 pub mod links;
 pub mod lookup;
 pub mod memory_report;
+pub mod network_report;
 pub mod placement;
 pub mod recovery;
 pub mod state;

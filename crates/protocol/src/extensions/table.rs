@@ -17,6 +17,7 @@ use super::links::{
 };
 use super::lookup::LOOKUP_TAG;
 use super::memory_report::MEMORY_REPORT_TAG;
+use super::network_report::NETWORK_REPORT_TAG;
 use super::placement::PLACEMENT_TAG;
 use super::recovery::RECOVERY_TAG;
 use super::store_command::STORE_COMMAND_TAG;
@@ -102,6 +103,11 @@ pub const EXTENSIONS: &[Extension] = &[
         "The delays between brokers",
         &[ApiKey::DescribeLogDirs],
         DELAY_REPORT_TAG,
+    ),
+    report(
+        "The broken connections between brokers",
+        &[ApiKey::DescribeLogDirs],
+        NETWORK_REPORT_TAG,
     ),
     report(
         "Witnesses, and the moves of the balancer",

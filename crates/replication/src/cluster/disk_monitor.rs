@@ -17,13 +17,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_platform::planted::PlantedBug;
 use ottla_protocol::types::NodeId;
 use ottla_storage::{DiskCondition, DiskProbe, DiskSpace, LogDir};
 use tokio::task::JoinHandle;
 
 use super::handle::Cluster;
-use super::registry::HostedReplica;
 use super::replica_conditions::{Conditions, ReplicaCondition, decode_report};
 use crate::room::lacks_majority_with_space;
 use crate::transport::{PeerError, RemoteBroker};
@@ -248,42 +246,10 @@ impl Cluster {
         }
     }
 
-    /// Whether a member of a group is known to be stalled or offline.
-    pub(super) fn is_unusable(&self, member: NodeId, group: u64) -> bool {
-        let condition = self.replica_condition(member, group);
-        condition.is_some_and(ReplicaCondition::is_unusable)
-    }
-
     /// Whether the disk of an open replica here is stalled or has failed.
     pub(super) fn has_unusable_disk(&self, group: u64) -> bool {
         let condition = self.conditions.read().of_open(group);
         condition.is_some_and(ReplicaCondition::is_unusable)
-    }
-
-    /// Whether a leader here has to make way because of its disk. A stalled one stays if it cannot be replaced: it can
-    /// still serve what is in memory, and continues as soon as its disk does.
-    pub(super) fn must_give_up(&self, group: u64, replica: &HostedReplica) -> bool {
-        let condition = self.conditions.read().of_open(group);
-        match condition {
-            None
-            | Some(
-                ReplicaCondition::Suspect
-                | ReplicaCondition::Full
-                | ReplicaCondition::Exhausted
-                | ReplicaCondition::Indexing,
-            ) => false,
-            Some(ReplicaCondition::Offline) => true,
-            Some(ReplicaCondition::Stalled) => {
-                let voters = replica.electorate();
-                let can_vote = |it: &&NodeId| {
-                    **it != self.me() && self.is_alive(it.host()) && !self.is_unusable(**it, group)
-                };
-                let others: Vec<&NodeId> = voters.iter().filter(can_vote).collect();
-                others.len() * 2 > voters.len()
-                    && others.iter().any(|it| !it.is_witness())
-                    && !PlantedBug::StalledLeaderAnnounces.is_active()
-            }
-        }
     }
 
     fn hand_over_from_bad_disks(&self, is_overloaded: impl Fn(&LogDir) -> bool) {
@@ -313,7 +279,7 @@ impl Cluster {
             .leader(group)
             .map_or_else(Arc::default, |it| it.in_sync);
         let is_better =
-            |it: &NodeId| *it != self.me() && self.replica_condition(*it, group).is_none();
+            |it: &NodeId| self.is_steady(*it) && self.replica_condition(*it, group).is_none();
         if let Some(successor) = in_sync.iter().copied().find(is_better) {
             tracing::info!(partition = %partition.log().name(), %successor, "Transferring leadership, because {reason}");
             tokio::spawn(async move { partition.transfer_leadership(successor).await });

@@ -1,7 +1,7 @@
 //! Plans when this broker's replicas start elections. Pure.
 //!
-//! A group is leaderless while its leader is unknown, dead, or has not announced its leadership. The most
-//! preferred of its live replicas starts an election at once, the next one a step later, and so on,
+//! The [rules](super::rules) say which groups are leaderless, and rank their replicas. The first
+//! replica starts an election at once, the next one a step later, and so on,
 //! repeatedly until there is a leader. Raft decides who wins; the delays only keep the replicas of a group
 //! from competing. An election that begins voids the one before, so a replica starts none while one is pending,
 //! and the delays double with each term that ends without a leader.
@@ -11,8 +11,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::LeaderEpoch;
-use ottla_protocol::types::NodeId;
 
 /// Additional delay for each replica further down in the order of preference.
 const RANK_DELAY: Duration = Duration::from_millis(150);
@@ -22,6 +22,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const DOUBLINGS_MAX: i32 = 4;
 /// How long a live leader may take to announce its leadership.
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(600);
+/// How often a replica campaigns although it hears no majority. Only Raft's own messages then decide, so a mistake about who is
+/// alive or who votes cannot keep a group without a leader. Sooner, it could replace a leader whose network has become slow.
+const FALLBACK_INTERVAL: Duration = Duration::from_secs(10);
 /// Elections started in one pass; others wait for the next.
 pub(super) const ELECTIONS_PER_PASS_MAX: usize = 200;
 /// No further elections are started while so many are pending. Their vote requests wait for the voters' disks, and
@@ -45,24 +48,21 @@ pub(super) struct GroupElectionState {
     pub(super) group: u64,
     pub(super) state: CampaignState,
     pub(super) term: LeaderEpoch,
-    /// The replicas that may be elected, preferred leader first.
-    pub(super) candidates: Vec<NodeId>,
+    /// How many replicas go first.
+    pub(super) rank: u32,
 }
 
-/// The state of a group's leadership.
+/// Where a replica stands whose group has no named leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CampaignState {
-    /// There is a leader, and no reason to doubt it.
-    Led,
-    /// This broker leads the group.
-    LedLocally,
     /// The leader is alive but has not announced its leadership, perhaps just not yet.
     Unannounced,
     /// There is no leader, or it is dead.
     Leaderless,
-    /// As above, but this replica must not vote, not even for itself: it may still be bound by a lease that it
-    /// granted to another leader, or its last vote may be lost.
-    MustNotVote,
+    /// As above, and too few voters are heard.
+    NoMajority,
+    /// As above, but this replica must not campaign for a while.
+    MustWait,
     /// As above, but an election is under way and may yet succeed.
     ElectionPending,
 }
@@ -103,6 +103,12 @@ impl ElectionPlanner {
         waiting.map(|it| it.group)
     }
 
+    /// For how long this replica has named no leader.
+    pub(super) fn time_without_leader(&self, group: u64, now: Duration) -> Duration {
+        let since = self.leaderless.get(&group).map_or(now, |it| it.since);
+        now.saturating_sub(since)
+    }
+
     /// The group has a leader, or this replica cannot become one.
     pub(super) fn forget(&mut self, group: u64) {
         self.leaderless.remove(&group);
@@ -112,9 +118,7 @@ impl ElectionPlanner {
     pub(super) fn plan(
         &mut self,
         now: Duration,
-        me: NodeId,
         views: impl IntoIterator<Item = GroupElectionState>,
-        is_alive: impl Fn(NodeId) -> bool,
     ) -> Vec<u64> {
         views.into_iter().for_each(|view| self.observe(now, view));
         let crowd = self.leaderless.len() / LEADERLESS_PER_DELAY;
@@ -127,12 +131,11 @@ impl ElectionPlanner {
             let Some(delay) = group.view.state.delay() else {
                 return false;
             };
-            let preferred = group.view.candidates.iter().take_while(|it| **it != me);
-            let rank = preferred.filter(|it| is_alive(**it)).count();
-            let rank = u32::try_from(rank).expect("groups are small");
+            let rank = group.view.rank;
             let patience = 1 << (group.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
             let due = match group.last_campaign {
                 None => group.since + delay + step * rank,
+                Some(stood) if group.view.state == CampaignState::NoMajority => stood + delay,
                 Some(stood) => stood + (again + step / 3 * rank) * patience + excess,
             };
             let overdue = group
@@ -151,8 +154,11 @@ impl ElectionPlanner {
     }
 
     fn observe(&mut self, now: Duration, view: GroupElectionState) {
-        if view.state.has_leader() {
-            return self.forget(view.group);
+        // The ranks count from the moment at which a majority is heard.
+        let lacks_majority = |it: &GroupElectionState| it.state == CampaignState::NoMajority;
+        let known = self.leaderless.get(&view.group);
+        if known.is_some_and(|it| lacks_majority(&it.view) != lacks_majority(&view)) {
+            self.forget(view.group);
         }
         let is_unannounced = view.state == CampaignState::Unannounced;
         let Some(known) = self.leaderless.get_mut(&view.group) else {
@@ -189,19 +195,14 @@ impl LeaderlessGroup {
 }
 
 impl CampaignState {
-    pub(super) fn has_leader(self) -> bool {
-        matches!(self, CampaignState::Led | CampaignState::LedLocally)
-    }
-
     /// How long the most preferred replica waits before its first election; `None` if it must not start one.
     pub(super) fn delay(self) -> Option<Duration> {
         match self {
             CampaignState::Leaderless => Some(Duration::ZERO),
             CampaignState::Unannounced => Some(ANNOUNCEMENT_TIMEOUT),
-            CampaignState::Led
-            | CampaignState::LedLocally
-            | CampaignState::MustNotVote
-            | CampaignState::ElectionPending => None,
+            CampaignState::NoMajority if PlantedBug::ElectionByAppliedMembers.is_active() => None,
+            CampaignState::NoMajority => Some(FALLBACK_INTERVAL),
+            CampaignState::MustWait | CampaignState::ElectionPending => None,
         }
     }
 }
@@ -210,7 +211,6 @@ impl CampaignState {
 mod tests {
     use super::*;
 
-    const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
     const NOBODY: [u64; 0] = [];
 
     fn ms(ms: u64) -> Duration {
@@ -222,29 +222,38 @@ mod tests {
             group,
             state: standing,
             term: LeaderEpoch(1),
-            candidates: ALL.into(),
+            rank: 0,
         }
     }
 
-    /// When `me` starts elections in the first second, with a pass every 50 ms, if these brokers are alive.
-    fn campaigns_at(me: i32, alive: &[i32]) -> Vec<u64> {
+    fn ranked(rank: u32, view: GroupElectionState) -> GroupElectionState {
+        GroupElectionState { rank, ..view }
+    }
+
+    /// When a replica starts elections, with a pass every 50 ms.
+    fn campaigns_at(rank: u32, state: impl Fn(u64) -> CampaignState) -> Vec<u64> {
         let mut elections = ElectionPlanner::default();
-        let looks = (0..1000).step_by(50);
-        let stands = looks.filter(|at| {
-            let views = [view(9, CampaignState::Leaderless)];
-            let alive = |node: NodeId| alive.contains(&node.0);
-            !elections.plan(ms(*at), NodeId(me), views, alive).is_empty()
+        let stands = (0..30_000).step_by(50).filter(|at| {
+            let views = [ranked(rank, view(9, state(*at)))];
+            !elections.plan(ms(*at), views).is_empty()
         });
-        stands.collect()
+        stands.take(3).collect()
     }
 
     #[test]
-    fn the_most_preferred_live_replica_campaigns_first() {
-        assert_eq!(campaigns_at(1, &[2, 3])[..3], [0, 100, 200]);
-        assert_eq!(campaigns_at(2, &[1, 3])[..2], [150, 300]);
-        assert_eq!(campaigns_at(2, &[3])[..2], [0, 100]);
-        assert_eq!(campaigns_at(3, &[2])[0], 150);
-        assert_eq!(campaigns_at(3, &[])[0], 0);
+    fn replicas_campaign_in_the_order_of_their_ranks() {
+        let leaderless = |_| CampaignState::Leaderless;
+        assert_eq!(campaigns_at(0, leaderless), [0, 100, 200]);
+        assert_eq!(campaigns_at(1, leaderless), [150, 300, 450]);
+    }
+
+    #[test]
+    fn a_replica_that_hears_no_majority_campaigns_rarely_and_then_waits_for_its_turn() {
+        let state = |at| match at {
+            ..25_000 => CampaignState::NoMajority,
+            _ => CampaignState::Leaderless,
+        };
+        assert_eq!(campaigns_at(1, state), [10_150, 20_150, 25_150]);
     }
 
     #[test]
@@ -252,12 +261,13 @@ mod tests {
         let mut planners: [ElectionPlanner; 3] = Default::default();
         let (mut term, mut begun_at) = (LeaderEpoch(1), 0);
         let is_finished = |at: &u64| {
-            for (planner, me) in planners.iter_mut().zip(ALL) {
+            for (planner, rank) in planners.iter_mut().zip(0..) {
                 let views = [GroupElectionState {
                     term,
+                    rank,
                     ..view(9, CampaignState::Leaderless)
                 }];
-                if !planner.plan(ms(*at), me, views, |_| true).is_empty() {
+                if !planner.plan(ms(*at), views).is_empty() {
                     (term, begun_at) = (LeaderEpoch(term.0 + 1), *at);
                 }
             }
@@ -267,17 +277,15 @@ mod tests {
     }
 
     #[test]
-    fn no_election_for_groups_with_a_leader_and_delays_restart_when_it_is_lost() {
+    fn delays_restart_when_a_group_loses_its_leader_again() {
         let mut elections = ElectionPlanner::default();
-        let mut plan = |at, standing| {
-            let views = [view(9, standing)];
-            elections.plan(ms(at), NodeId(2), views, |_| true)
-        };
-        assert_eq!(plan(0, CampaignState::Leaderless), NOBODY);
-        assert_eq!(plan(150, CampaignState::Leaderless), [9]);
-        assert_eq!(plan(200, CampaignState::Led), NOBODY);
-        assert_eq!(plan(1000, CampaignState::Leaderless), NOBODY);
-        assert_eq!(plan(1100, CampaignState::LedLocally), NOBODY);
+        for start in [0, 1_000] {
+            let views = [ranked(1, view(9, CampaignState::Leaderless))];
+            assert_eq!(elections.plan(ms(start), views), NOBODY);
+            assert_eq!(elections.plan(ms(start + 150), []), [9]);
+            elections.forget(9);
+            assert_eq!(elections.plan(ms(start + 500), []), NOBODY);
+        }
     }
 
     #[test]
@@ -285,10 +293,10 @@ mod tests {
         let mut elections = ElectionPlanner::default();
         let mut plan = |at, standing| {
             let views = [view(9, standing)];
-            elections.plan(ms(at), NodeId(1), views, |_| true)
+            elections.plan(ms(at), views)
         };
-        assert_eq!(plan(0, CampaignState::MustNotVote), NOBODY);
-        assert_eq!(plan(5000, CampaignState::MustNotVote), NOBODY);
+        assert_eq!(plan(0, CampaignState::MustWait), NOBODY);
+        assert_eq!(plan(5000, CampaignState::MustWait), NOBODY);
         assert_eq!(plan(5050, CampaignState::Leaderless), [9]);
     }
 
@@ -304,7 +312,7 @@ mod tests {
                 }
             };
             let views = (0..1_000).map(|group| view(group, state(group)));
-            elections.plan(ms(at), NodeId(1), views, |_| true)
+            elections.plan(ms(at), views)
         };
         assert_eq!(plan(0, 398), [398, 399]);
         assert_eq!(plan(60_000, 400), NOBODY);
@@ -316,7 +324,7 @@ mod tests {
         let mut elections = ElectionPlanner::default();
         let mut plan = |at, standing| {
             let views = [view(9, standing)];
-            elections.plan(ms(at), NodeId(1), views, |_| true)
+            elections.plan(ms(at), views)
         };
         assert_eq!(plan(0, CampaignState::Unannounced), NOBODY);
         assert_eq!(plan(550, CampaignState::Unannounced), NOBODY);
@@ -325,18 +333,17 @@ mod tests {
 
     #[test]
     fn on_a_slow_network_replicas_wait_for_the_round_trips_of_the_others() {
-        let first_campaigns = |me, state, term_begins_at| {
+        let first_campaigns = |place: u32, state, term_begins_at| {
             let mut elections = ElectionPlanner::default();
             elections.set_excess_delay(ms(1_000));
             let campaigns = (0..20_000).step_by(50).filter(|at| {
                 let term = LeaderEpoch(1 + i32::from(*at >= term_begins_at));
                 let views = [GroupElectionState {
                     term,
+                    rank: place - 1,
                     ..view(9, state)
                 }];
-                !elections
-                    .plan(ms(*at), NodeId(me), views, |_| true)
-                    .is_empty()
+                !elections.plan(ms(*at), views).is_empty()
             });
             Vec::from_iter(campaigns.take(2))
         };
@@ -355,10 +362,8 @@ mod tests {
     fn delays_grow_with_the_number_of_leaderless_groups() {
         let mut elections = ElectionPlanner::default();
         let stands = |at: &u64| {
-            let views = (0..100).map(|group| view(group, CampaignState::Leaderless));
-            !elections
-                .plan(ms(*at), NodeId(2), views, |_| true)
-                .is_empty()
+            let views = (0..100).map(|group| ranked(1, view(group, CampaignState::Leaderless)));
+            !elections.plan(ms(*at), views).is_empty()
         };
         let stands: Vec<u64> = (0..1500).step_by(50).filter(stands).collect();
         assert_eq!(stands, [450, 900, 1350]);
@@ -369,11 +374,7 @@ mod tests {
         let mut elections = ElectionPlanner::default();
         // The groups are visited only once.
         let mut views = (0..500).map(|group| view(group, CampaignState::Leaderless));
-        let begun = [0, 20, 40, 100].map(|at| {
-            elections
-                .plan(ms(at), NodeId(1), &mut views, |_| true)
-                .len()
-        });
+        let begun = [0, 20, 40, 100].map(|at| elections.plan(ms(at), &mut views).len());
         assert_eq!(begun, [200, 200, 0, 100]);
     }
 
@@ -381,14 +382,14 @@ mod tests {
     fn only_groups_that_wait_for_time_to_pass_have_to_be_visited() {
         let mut elections = ElectionPlanner::default();
         let states = [
-            CampaignState::Led,
+            CampaignState::NoMajority,
             CampaignState::Unannounced,
             CampaignState::Leaderless,
-            CampaignState::MustNotVote,
+            CampaignState::MustWait,
             CampaignState::ElectionPending,
         ];
         let views = (0..).zip(states).map(|(group, state)| view(group, state));
-        elections.plan(ms(0), NodeId(1), views, |_| true);
+        elections.plan(ms(0), views);
         assert_eq!(Vec::from_iter(elections.waiting_groups()), [3, 4]);
     }
 }

@@ -12,4 +12,5 @@ pub(crate) fn decode(bytes: &Bytes) {
     }
     let _ = heartbeat::decode_response(bytes.clone());
     let _ = decode_report(bytes);
+    let _ = super::status::BrokerStatus::decode(bytes);
 }

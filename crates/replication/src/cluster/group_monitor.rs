@@ -1,30 +1,37 @@
-//! The group monitor: announces the groups that are led here, starts elections where a leader is missing,
-//! and changes memberships step by step.
+//! The group monitor: applies the [rules](super::rules) to the groups that have a replica here, announces those that are led
+//! here, starts elections, and changes memberships step by step.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_platform::seed::HashMap;
 use ottla_protocol::types::NodeId;
+use ottla_storage::LogIndex;
 use tokio::task::yield_now;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::commit_announcer::CommitAnnouncer;
 use super::delay_log::DelayLog;
 use super::disk_monitor::DiskMonitor;
-use super::elections::{CampaignState, ElectionPlanner, GroupElectionState};
+use super::elections::{ElectionPlanner, GroupElectionState};
 use super::handle::Cluster;
 use super::in_sync::InSyncTracker;
 use super::leadership_log::LeadershipLog;
 use super::pass_schedule::{PassDuties, PassSchedule, early_pass_delay};
 use super::registry::HostedReplica;
 use super::replica_conditions::ReplicaCondition;
+use super::rules::{Decision, Memory};
+use super::situation::{Surroundings, Verdict};
+use super::standing::Brokers;
 use crate::group_leaders::GroupLeader;
-use crate::members::{MembershipStep, is_different_directory, next_step};
+use crate::members::{MembershipStep, next_step};
 use crate::partition::Partition;
 
 /// A pass visits this many groups at a time, and lets the heartbeats run in between. A heartbeat waits for about ten steps.
 const GROUPS_PER_STEP: usize = 16;
+/// How long a former leader waits to learn from its successor what has become of its entries. Their producers then have to retry.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a change of members may take before it is tried again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A new replica learns from the log that its key index lacks the records in the object store, so it can catch up before it has
@@ -36,7 +43,10 @@ const INDEX_REPORT_DELAY: Duration = Duration::from_secs(3);
 struct GroupMonitor {
     /// The groups that are not idle.
     active: BTreeSet<u64>,
-    alive: BTreeSet<NodeId>,
+    /// As of the start of the last pass.
+    brokers: Brokers,
+    /// Of the few groups about which the rules remember something.
+    memories: HashMap<u64, Memory>,
     delay_log: DelayLog,
     disks: DiskMonitor,
     elections: ElectionPlanner,
@@ -70,23 +80,24 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
 impl GroupMonitor {
     async fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
         let now = cluster.clock.boottime();
-        let (alive, (returned, restarted)) = {
+        let (returned, restarted) = {
             let mut liveness = cluster.liveness.lock();
             liveness.check_delay(now);
-            (liveness.alive(now), liveness.take_returned())
+            liveness.take_returned()
         };
         self.disks.run_pass(cluster, now);
+        cluster.update_status(now);
+        let before = std::mem::replace(&mut self.brokers, cluster.brokers(now));
         let has_returned = !returned.is_empty();
-        let alive_changed = has_returned || alive != self.alive;
-        if alive_changed {
+        let brokers_changed = has_returned || self.brokers != before;
+        if brokers_changed {
             self.active.extend(cluster.registry.groups());
         }
         if has_returned {
             self.schedule.broker_returned();
-        } else if !self.alive.is_subset(&alive) {
+        } else if self.brokers.has_lost_one_since(&before) {
             self.schedule.broker_died(self.active.len());
         }
-        self.alive = alive;
         let duties = if is_early {
             PassDuties::default()
         } else {
@@ -98,7 +109,7 @@ impl GroupMonitor {
         if duties.wakes_all {
             self.active.extend(cluster.registry.groups());
         }
-        let groups = self.take_active(cluster, alive_changed || duties.checks, is_early);
+        let groups = self.take_active(cluster, brokers_changed || duties.checks, is_early);
         let mut views = Vec::new();
         for some in groups.chunks(GROUPS_PER_STEP) {
             let (replicas, now) = (self.visit(cluster, some), cluster.clock.boottime());
@@ -113,27 +124,18 @@ impl GroupMonitor {
                 self.in_sync.check(&replicas, cluster.me(), now);
                 cluster.change_members(&replicas, &self.in_sync, now);
                 self.leadership_log.check(&replicas);
-                let is_alive = |node: NodeId| self.alive.contains(&node.host());
+                let is_alive = |node: NodeId| self.brokers.is_alive(node);
                 self.commit_announcer.check(&replicas, is_alive);
                 for (_, replica) in &replicas {
                     replica.partition.include_live_followers(is_alive);
                 }
             }
-            cluster.announce_leadership(&replicas, &self.in_sync, now);
-            for (group, replica) in &replicas {
-                match cluster.election_view(*group, replica, now) {
-                    Some(view) => views.push(view),
-                    None => self.elections.forget(*group),
-                }
-            }
-            if duties.checks {
-                self.mark_idle(cluster, &replicas, now);
-            }
+            self.apply_rules(cluster, &replicas, duties.checks, &mut views);
             if some.len() == GROUPS_PER_STEP {
                 yield_now().await;
             }
         }
-        cluster.start_elections(&mut self.elections, views);
+        self.start_elections(cluster, views);
         if duties.checks {
             self.delay_log.check(&cluster.delays);
             self.leadership_log.end_check();
@@ -176,6 +178,7 @@ impl GroupMonitor {
         }
         for group in &gone {
             self.active.remove(group);
+            self.memories.remove(group);
             self.elections.forget(*group);
             self.in_sync.forget(*group);
             self.commit_announcer.forget(*group);
@@ -185,24 +188,84 @@ impl GroupMonitor {
         replicas
     }
 
-    /// Marks those of these groups as idle that need no further work.
-    fn mark_idle(
+    /// Applies the rules to these replicas, and adds those that have to campaign to `views`. A check also marks those groups
+    /// as idle that need no further work.
+    fn apply_rules(
         &mut self,
         cluster: &Cluster,
         replicas: &[(u64, Arc<HostedReplica>)],
-        now: Duration,
+        is_check: bool,
+        views: &mut Vec<GroupElectionState>,
     ) {
+        let now = cluster.clock.boottime();
+        let brokers = cluster.brokers(now);
+        let mut announcements = Vec::with_capacity(replicas.len());
         for (group, replica) in replicas {
-            let is_done = match cluster.campaign_state(*group, replica, now) {
-                CampaignState::Led => true,
-                CampaignState::LedLocally => self.is_settled(cluster, *group, replica),
-                CampaignState::Unannounced
-                | CampaignState::Leaderless
-                | CampaignState::MustNotVote
-                | CampaignState::ElectionPending => false,
+            let verdict = self.decide(cluster, &brokers, *group, replica);
+            replica.partition.carry_out(verdict.decision);
+            announcements.push((*group, verdict.announcement));
+            match verdict.decision {
+                Decision::Campaign { state, rank } => views.push(GroupElectionState {
+                    group: *group,
+                    state,
+                    term: replica.partition.leader_epoch(),
+                    rank,
+                }),
+                _ => self.elections.forget(*group),
+            }
+            if self.elections.time_without_leader(*group, now) > SUCCESSOR_TIMEOUT {
+                replica.partition.state.commits.truncated(LogIndex::ZERO);
+            }
+            let is_idle = || match verdict.decision {
+                Decision::Follow => true,
+                Decision::Lead => self.is_settled(cluster, *group, replica),
+                _ => false,
             };
-            if is_done && cluster.is_leadership_confirmed(*group, replica, now) {
+            if is_check && is_idle() {
                 self.active.remove(group);
+            }
+        }
+        cluster.announce(announcements.into_iter());
+    }
+
+    fn decide(
+        &mut self,
+        cluster: &Cluster,
+        brokers: &Brokers,
+        group: u64,
+        replica: &HostedReplica,
+    ) -> Verdict {
+        let surroundings = Surroundings {
+            cluster,
+            brokers,
+            in_sync: &self.in_sync,
+            now: cluster.clock.boottime(),
+        };
+        let mut memory = self.memories.remove(&group).unwrap_or_default();
+        let verdict = surroundings.decide(group, replica, &mut memory);
+        if memory != Memory::Nothing {
+            self.memories.insert(group, memory);
+        }
+        verdict
+    }
+
+    fn start_elections(&mut self, cluster: &Cluster, views: Vec<GroupElectionState>) {
+        let now = cluster.clock.boottime();
+        self.elections.set_excess_delay(cluster.delays.excess());
+        let due = self.elections.plan(now, views);
+        if due.is_empty() {
+            return;
+        }
+        let brokers = cluster.brokers(now);
+        for group in due {
+            let Some(replica) = cluster.registry.get(group) else {
+                continue;
+            };
+            // The planner may not have seen the group in this pass.
+            let decision = self.decide(cluster, &brokers, group, &replica).decision;
+            if matches!(decision, Decision::Campaign { state, .. } if state.delay().is_some()) {
+                // It may wait for a lock, which must not delay the next pass.
+                tokio::spawn(async move { replica.partition.start_election() });
             }
         }
     }
@@ -219,7 +282,7 @@ impl GroupMonitor {
             let wanted = replica.planned_members();
             wanted.is_none_or(|wanted| partition.current_members().matches(&wanted))
         };
-        let is_alive = |node: NodeId| self.alive.contains(&node.host());
+        let is_alive = |node: NodeId| self.brokers.is_alive(node);
         self.commit_announcer.is_announced(group, next_index)
             && self
                 .in_sync
@@ -256,25 +319,6 @@ fn retry_followers(replicas: &[(u64, Arc<HostedReplica>)], brokers: &BTreeSet<No
     });
 }
 
-/// Has a replica bootstrap its group or start an election. Raft decides the outcome.
-async fn campaign(replica: Arc<HostedReplica>) {
-    let log = replica.partition.log();
-    let is_empty = log.state().last.is_none() && log.read_vote().is_none();
-    if is_empty && !replica.bootstrap_replicas.is_empty() {
-        // Every replica that the partition was created with bootstraps the same group, with the same first
-        // entry.
-        replica
-            .partition
-            .bootstrap(&replica.bootstrap_replicas)
-            .await;
-    } else if replica.partition.is_transfer_stuck() {
-        // The successor may only be slow, so the election is left to a later pass.
-        replica.partition.step_down().await;
-    } else {
-        replica.partition.start_election();
-    }
-}
-
 async fn run_membership_change(
     cluster: Arc<Cluster>,
     group: u64,
@@ -289,70 +333,6 @@ async fn run_membership_change(
 }
 
 impl Cluster {
-    /// Announces which of these groups are led here: those whose leader still reaches a majority, and has a
-    /// working disk.
-    fn announce_leadership(
-        &self,
-        replicas: &[(u64, Arc<HostedReplica>)],
-        sync: &InSyncTracker,
-        now: Duration,
-    ) {
-        let claims = replicas.iter().map(|(group, replica)| {
-            let partition = &replica.partition;
-            let gives_up = self.must_give_up(*group, replica);
-            partition.state.lease_tracker.set_given_up(gives_up);
-            if !partition.is_leader() && !partition.leads_without_space() {
-                return (*group, None);
-            }
-            // A leader whose successor did not take over rejects records until there is a new leader.
-            // Without an announcement, the other replicas start an election.
-            let heard = self.reaches_majority(&replica.electorate(), now)
-                && !partition.is_transfer_stuck()
-                && !gives_up;
-            partition.state.leadership.set_majority_lost(!heard);
-            let leader = heard.then(|| self.local_leader(*group, replica, sync, now));
-            (*group, leader)
-        });
-        self.announce(claims);
-    }
-
-    fn local_leader(
-        &self,
-        group: u64,
-        replica: &HostedReplica,
-        sync: &InSyncTracker,
-        now: Duration,
-    ) -> GroupLeader {
-        let me = self.me();
-        let alive = |node: &NodeId| *node == me || self.liveness.lock().is_alive(*node, now);
-        let (gate, epoch) = (
-            &replica.partition.state.witness_gate,
-            replica.partition.leader_epoch(),
-        );
-        // A broker with a new disk counts only once its new replica has replaced the old one as a voter.
-        let members = replica.partition.state.membership.members();
-        let has_new_disk = |node: &NodeId| {
-            let present = self.admission().directory_of(*node);
-            present.is_some_and(|it| is_different_directory(&it, members.voters.get(node)))
-        };
-        let in_sync = replica.candidates().into_iter();
-        let in_sync = in_sync.filter(|node| {
-            let keeps_up = || {
-                sync.is_in_sync(group, *node, now, self.timing.replica_lag_max)
-                    && !gate.has_passed_over(*node, epoch)
-                    && !has_new_disk(node)
-                    && !replica.partition.state.membership.is_joining(*node)
-                    && !self.is_unusable(*node, group)
-            };
-            alive(node) && (*node == me || keeps_up())
-        });
-        GroupLeader {
-            node: me,
-            epoch,
-            in_sync: in_sync.collect(),
-        }
-    }
-
     /// Records and announces whether groups are led here.
     fn announce(&self, claims: impl Iterator<Item = (u64, Option<GroupLeader>)>) {
         let claims: Vec<_> = claims.collect();
@@ -393,7 +373,7 @@ impl Cluster {
             let has_caught_up = |node: NodeId| {
                 let mut now_has = replica.partition.follower_next_indexes().into_iter();
                 let now_has = now_has.find_map(|(other, next)| (other == node).then_some(next));
-                self.is_alive(node.host())
+                (node.host() == self.me() || self.is_alive(node.host()))
                     && has_index(node)
                     && now_has.is_some_and(|next_index| {
                         sync.has_caught_up(
@@ -440,105 +420,5 @@ impl Cluster {
             .filter(|node| node.host() == self.me() || liveness.is_alive(node.host(), now))
             .count();
         heard * 2 > replicas.len()
-    }
-
-    /// Starts elections for groups without a leader.
-    fn start_elections(&self, elections: &mut ElectionPlanner, views: Vec<GroupElectionState>) {
-        let now = self.clock.boottime();
-        let alive = self.liveness.lock().alive(now);
-        elections.set_excess_delay(self.delays.excess());
-        for group in elections.plan(now, self.me(), views, |node| alive.contains(&node)) {
-            // The planner may not have seen the group in this pass. Without a live majority, an election could succeed
-            // only if the network has merely become slow, and then it would replace a leader that is alive.
-            let is_due = |replica: &Arc<HostedReplica>| {
-                let view = self.election_view(group, replica, now);
-                let is_reached = |voters: &Vec<NodeId>| self.reaches_majority(voters, now);
-                view.is_some_and(|it| it.state.delay().is_some())
-                    && replica.election_quorums().iter().all(is_reached)
-            };
-            if let Some(replica) = self.registry.get(group).filter(is_due) {
-                // It may wait for the disk, which must not delay the next pass.
-                tokio::spawn(campaign(replica));
-            }
-        }
-    }
-
-    /// `None` if the group has a leader, or if this replica cannot become one.
-    fn election_view(
-        &self,
-        group: u64,
-        replica: &HostedReplica,
-        now: Duration,
-    ) -> Option<GroupElectionState> {
-        let standing = self.campaign_state(group, replica, now);
-        if standing.has_leader() || !replica.may_campaign(self.me()) {
-            return None;
-        }
-        let mut candidates = replica.candidates();
-        candidates.retain(|it| *it == self.me() || !self.is_unusable(*it, group));
-        candidates.sort_by_cached_key(|it| self.replica_condition(*it, group).is_some());
-        let partition = &replica.partition;
-        let must_not_vote = partition.may_be_bound_by_lease()
-            || partition.log().vote_may_be_stale()
-            || self.has_unusable_disk(group);
-        Some(GroupElectionState {
-            group,
-            state: if must_not_vote {
-                CampaignState::MustNotVote
-            } else if partition.state.is_election_pending() {
-                CampaignState::ElectionPending
-            } else {
-                standing
-            },
-            term: partition.leader_epoch(),
-            candidates,
-        })
-    }
-
-    fn campaign_state(&self, group: u64, replica: &HostedReplica, now: Duration) -> CampaignState {
-        let Some(leader) = replica.partition.leader() else {
-            return CampaignState::Leaderless;
-        };
-        if leader == self.me() {
-            return if replica.partition.is_transfer_stuck() {
-                CampaignState::Leaderless
-            } else {
-                CampaignState::LedLocally
-            };
-        }
-        let has_given_up = self.is_unusable(leader, group)
-            && !self.has_announced_leadership(group, replica, leader);
-        let liveness = self.liveness.lock();
-        if liveness.is_dead(leader, now) || has_given_up {
-            return CampaignState::Leaderless;
-        }
-        if liveness.is_alive(leader, now) && !self.has_announced_leadership(group, replica, leader)
-        {
-            CampaignState::Unannounced
-        } else {
-            CampaignState::Led
-        }
-    }
-
-    /// Whether the leader that this replica follows has announced its leadership, or a later leader has.
-    fn has_announced_leadership(
-        &self,
-        group: u64,
-        replica: &HostedReplica,
-        leader: NodeId,
-    ) -> bool {
-        let epoch = replica.partition.leader_epoch();
-        let claim = self.leaders.get(group);
-        claim.is_some_and(|claim| {
-            claim.epoch > epoch || claim.epoch == epoch && claim.node == leader
-        })
-    }
-
-    /// Whether a group's leader is alive and has announced its leadership.
-    fn is_leadership_confirmed(&self, group: u64, replica: &HostedReplica, now: Duration) -> bool {
-        replica.partition.leader().is_some_and(|leader| {
-            let is_alive = leader == self.me() || self.liveness.lock().is_alive(leader, now);
-            is_alive && self.has_announced_leadership(group, replica, leader)
-        })
     }
 }

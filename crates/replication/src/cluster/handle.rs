@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
+use ottla_protocol::LeaderEpoch;
 use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::types::NodeId;
 use ottla_storage::{DiskProbe, PartitionIdentity};
@@ -22,6 +23,7 @@ use super::announcements::LeadershipAnnouncements;
 use super::liveness::Liveness;
 use super::registry::{AssignmentValidity, HostedReplica, ReplicaRegistry};
 use super::replica_conditions::ReplicaConditions;
+use super::status::Statuses;
 use crate::active_groups::{ActiveGroups, GroupNotifier};
 use crate::direct::Outboxes;
 use crate::group_leaders::GroupLeaders;
@@ -46,6 +48,8 @@ pub struct ClusterTiming {
     pub pass_interval: Duration,
     /// How long a replica that has not caught up counts as in sync. No setting changes it.
     pub replica_lag_max: Duration,
+    /// How long a broker serves clients without the metadata that others have (`broker.session.timeout.ms`).
+    pub session_timeout: Duration,
 }
 
 impl Default for ClusterTiming {
@@ -55,6 +59,7 @@ impl Default for ClusterTiming {
             peer_timeout: TimeoutBounds::default(),
             pass_interval: Duration::from_millis(50),
             replica_lag_max: Duration::from_secs(30),
+            session_timeout: Duration::from_secs(9),
         }
     }
 }
@@ -88,6 +93,11 @@ pub struct Cluster {
     pub(super) leaders: Arc<GroupLeaders>,
     pub(super) throttles: Arc<ReplicationQuotas>,
     pub(super) liveness: Mutex<Liveness>,
+    /// Lock order: after `liveness`.
+    pub(super) statuses: Mutex<Statuses>,
+    /// A copy from the own status, which is read for each request.
+    pub(super) is_out_of_touch: AtomicBool,
+    pub(super) is_stopping: AtomicBool,
     pub(super) announcements: Mutex<LeadershipAnnouncements>,
     /// Changes when there are new announcements for the peers.
     pub(super) announcement_changes: watch::Sender<u64>,
@@ -145,6 +155,9 @@ impl Cluster {
             registry: ReplicaRegistry::default(),
             leaders,
             throttles: Arc::new(throttles),
+            statuses: Mutex::default(),
+            is_out_of_touch: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
             announcements: Mutex::default(),
             announcement_changes: watch::Sender::default(),
             received_versions: Mutex::default(),
@@ -202,14 +215,14 @@ impl Cluster {
         &self.delays
     }
 
-    /// Whether a peer has responded recently.
+    /// Whether a peer has been heard in both directions recently.
     pub fn is_alive(&self, node: NodeId) -> bool {
         self.liveness.lock().is_alive(node, self.clock.boottime())
     }
 
-    /// Whether a peer has not responded, although this broker was running.
+    /// Whether a peer has not been heard, although this broker was running.
     pub(crate) fn is_dead(&self, node: NodeId) -> bool {
-        self.liveness.lock().is_dead(node, self.clock.boottime())
+        node != self.me() && self.liveness.lock().is_dead(node, self.clock.boottime())
     }
 
     /// The voters of a group, as its replica here knows them.
@@ -218,7 +231,8 @@ impl Cluster {
         replica.map(|it| it.partition.voters()).unwrap_or_default()
     }
 
-    pub(crate) fn replica_count(&self) -> usize {
+    /// The number of open replicas and witnesses.
+    pub fn replica_count(&self) -> usize {
         self.registry.len()
     }
 
@@ -307,7 +321,7 @@ impl Cluster {
 
     /// Monitors a group from now on.
     pub(crate) fn add_group(&self, group: u64, replica: HostedReplica) {
-        let may_found = !replica.bootstrap_replicas.is_empty();
+        let may_found = replica.partition.leader_epoch() == LeaderEpoch(0);
         self.watch_disk(replica.partition.log().directory());
         let forced = self.forced_leaders.lock();
         let decision = forced.get(&replica_group(group)).copied();

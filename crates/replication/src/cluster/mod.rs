@@ -1,7 +1,7 @@
 //! What a broker does together with the other brokers, on behalf of all its groups.
 //!
 //! Liveness is tracked per broker, not per group, so an idle group costs nothing. Each broker sends
-//! heartbeats to every other one; a response in time proves that both directions work. Heartbeats also
+//! heartbeats to every other one, and counts it as alive while both its responses and its heartbeats arrive. Heartbeats also
 //! announce which groups their sender leads, so that every broker knows the leader of every group. The
 //! replicas of a group elect a new leader when its leader is dead or has given up leadership.
 //!
@@ -10,6 +10,10 @@
 //! - [`announcements`]: the groups that this broker leads, and what has to be announced to others;
 //! - [`heartbeat`]: the encoding of heartbeats;
 //! - [`liveness`]: which brokers are alive (pure);
+//! - [`status`]: what brokers tell about themselves, and whether this one is out of touch (pure);
+//! - [`standing`]: the fitness of each broker, from both of these;
+//! - [`rules`]: who leads a group (pure);
+//! - [`situation`]: applies the rules to a replica;
 //! - [`elections`]: when to start elections (pure);
 //! - [`replica_conditions`]: which replicas are offline or on a bad disk (pure);
 //! - [`disk_monitor`]: what a bad disk means for the replicas on it;
@@ -41,7 +45,11 @@ mod outline;
 mod pass_schedule;
 mod registry;
 mod replica_conditions;
+mod rules;
 mod service;
+mod situation;
+mod standing;
+mod status;
 mod supervisor;
 #[cfg(test)]
 mod tests;

@@ -32,36 +32,12 @@ pub(crate) struct HostedReplica {
     pub(crate) learners: Arc<[ReplicaKey]>,
     /// When `voters` and `learners` apply.
     pub(crate) validity: AssignmentValidity,
-    /// The replicas that the partition was created with, if this one is among them and empty, so that it
-    /// may bootstrap the group; otherwise empty.
-    pub(crate) bootstrap_replicas: Arc<[ReplicaKey]>,
 }
 
 impl HostedReplica {
-    /// The voters of the group, or, before it is bootstrapped, the replicas that will bootstrap it.
-    pub(crate) fn electorate(&self) -> Arc<[NodeId]> {
-        let voters = self.partition.voters();
-        if voters.is_empty() {
-            self.bootstrap_replicas.iter().map(|it| it.node).collect()
-        } else {
-            voters
-        }
-    }
-
-    /// A candidate needs a majority in each of these sets of voters. Raft takes them from the newest membership in the
-    /// log, even if this replica has not learned that it is committed.
-    pub(crate) fn election_quorums(&self) -> Vec<Vec<NodeId>> {
-        let sets = self.partition.current_voter_sets();
-        if sets.is_empty() {
-            vec![self.electorate().to_vec()]
-        } else {
-            sets
-        }
-    }
-
     /// The voters that can lead, preferred leader first.
     pub(crate) fn candidates(&self) -> Vec<NodeId> {
-        let voters = self.electorate();
+        let voters = self.partition.voters();
         let wanted: Vec<NodeId> = self.voters.iter().map(|it| it.node).collect();
         let preferred = wanted.iter().filter(|node| voters.contains(node));
         let others = voters.iter().filter(|node| !wanted.contains(node));
@@ -70,21 +46,6 @@ impl HostedReplica {
             .copied()
             .filter(|it| !it.is_witness())
             .collect()
-    }
-
-    /// Whether this broker's replica may be elected: it votes and has caught up, or takes part in
-    /// bootstrapping the group. During a membership change, it may be a voter in either the old or the new membership,
-    /// because the other replicas cannot win an election if its log is longer than theirs.
-    pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
-        let state = &self.partition.state;
-        if state.forced_term.is_ahead_of(&state.log) {
-            false
-        } else if state.membership.voters().is_empty() {
-            self.bootstrap_replicas.iter().any(|it| it.node == me)
-        } else {
-            let (applied, newest) = (&state.membership, self.partition.current_members());
-            !state.catch_up.is_pending() && (applied.is_voter() || applied.is_among_voters(&newest))
-        }
     }
 
     /// The members that the group should have now, if any apply.

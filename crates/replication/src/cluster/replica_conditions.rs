@@ -20,7 +20,8 @@ use uuid::Uuid;
 use crate::witness::group_of;
 
 pub(super) const REPORT_GROUP: u64 = 1;
-const MARK: [u8; 20] = [0xff; 20];
+/// No heartbeat begins like this.
+pub(super) const MARK: [u8; 20] = [0xff; 20];
 
 /// What is wrong with a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,6 +10,8 @@ use ottla_protocol::types::NodeId;
 
 use super::handle::Cluster;
 use super::replica_conditions::REPORT_GROUP;
+use super::rules::{Announcement, is_named, rejects_pre_vote};
+use super::status::STATUS_GROUP;
 use super::{compaction_progress, frame_repair, heartbeat, outline};
 use crate::group_leaders::{GroupLeader, GroupLeaders};
 use crate::transport::{
@@ -29,6 +31,9 @@ impl PeerRequestHandler for Cluster {
             PeerRequestKind::Heartbeat if call.group == REPORT_GROUP => {
                 ready(self.handle_report(from, &call.body))
             }
+            PeerRequestKind::Heartbeat if call.group == STATUS_GROUP => {
+                ready(self.handle_status(from, &call.body))
+            }
             PeerRequestKind::Heartbeat => ready(self.handle_heartbeat(from, call)),
             PeerRequestKind::Metadata | PeerRequestKind::Transactions | PeerRequestKind::Share => {
                 match &self.metadata_handler {
@@ -41,9 +46,14 @@ impl PeerRequestHandler for Cluster {
                 let answer = self.throttles.handle_request(&call.body);
                 ready(answer.ok_or(PeerError::Malformed))
             }
-            PeerRequestKind::PreVote if self.has_live_leader(call.group, from.node) => {
+            PeerRequestKind::PreVote if self.rejects_pre_vote(from.node, &call) => {
                 ready(Err(PeerError::LeaderAlive))
             }
+            PeerRequestKind::TransferLeader if self.is_stopping(self.me()) => {
+                ready(Err(PeerError::Stopped))
+            }
+            // The transport puts the pieces together.
+            PeerRequestKind::Piece => ready(Err(PeerError::Malformed)),
             PeerRequestKind::FetchFrames => match self.registry.partition(call.group) {
                 Some(partition) => frame_repair::handle_request(partition, &call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
@@ -115,6 +125,7 @@ impl Cluster {
     ) -> Result<bytes::Bytes, PeerError> {
         let news = heartbeat::decode(call.body, from.node).ok_or(PeerError::Malformed)?;
         self.forget_outdated_report(from);
+        self.forget_outdated_status(from);
         let mut heard = self.received_versions.lock();
         let known = heard
             .get(&from.node)
@@ -135,25 +146,31 @@ impl Cluster {
             }
         }
         heard.insert(from.node, (from.incarnation, news.version));
+        let now = self.clock.boottime();
+        self.liveness.lock().heartbeat_received(from.node, now);
         Ok(heartbeat::encode_response(news.version))
     }
 
-    /// Whether a group needs no new leader: the known one is not the candidate, is alive, and has announced
-    /// its leadership.
-    fn has_live_leader(&self, group: u64, candidate: NodeId) -> bool {
-        let Some(partition) = self.registry.partition(group) else {
+    /// Whether a group needs no new leader. A leader here also learns the candidate's term from this.
+    fn rejects_pre_vote(&self, candidate: NodeId, call: &IncomingRequest) -> bool {
+        let partition = self.registry.partition(call.group);
+        let Some((partition, term)) = partition.zip(raft_rpc::term_before_pre_vote(&call.body))
+        else {
             return false;
         };
-        let epoch = partition.leader_epoch();
-        let leader = self.leader(replica_group(group));
-        leader.is_some_and(|leader| leader.node != candidate && leader.epoch >= epoch)
+        partition.state.leadership.note_term(term);
+        let named = self.leader(replica_group(call.group));
+        let named = named.as_ref().map(Announcement::from);
+        rejects_pre_vote(named, partition.leader_epoch(), candidate, term)
     }
 
     /// The leader of a group as announced by itself, if it is alive.
     pub fn leader(&self, group: u64) -> Option<GroupLeader> {
         let leader = self.leaders.get(group)?;
-        let alive = leader.node == self.me() || self.is_alive(leader.node);
-        alive.then_some(leader)
+        let now = || self.clock.boottime();
+        let is_named =
+            leader.node == self.me() || is_named(self.liveness.lock().fitness(leader.node, now()));
+        is_named.then_some(leader)
     }
 
     /// A connection to another broker for the Kafka requests of a client that this one acts for.

@@ -14,7 +14,10 @@ use super::group_monitor::monitor_groups;
 use super::handle::{Cluster, ClusterOptions};
 use super::heartbeat;
 use super::replica_conditions::REPORT_GROUP;
-use crate::transport::{Channel, PeerBroker, PeerConnection, PeerConnectionError, PeerRequestKind};
+use super::status::{BrokerStatus, STATUS_GROUP, STATUS_INTERVAL};
+use crate::transport::{
+    Channel, PeerBroker, PeerConnection, PeerConnectionError, PeerRequestKind, RemoteBroker,
+};
 
 impl Cluster {
     /// Starts without peers, and monitors its groups from now on.
@@ -79,6 +82,10 @@ struct HeartbeatState {
     acked_at: Instant,
     /// When the first heartbeat since then was sent to this incarnation.
     waiting_since: Option<Duration>,
+    /// The status that the peer has.
+    sent_status: Option<BrokerStatus>,
+    /// When the link may be examined next, if there is a reason to.
+    next_examination: Duration,
 }
 
 /// Sends heartbeats to a peer as long as it is one.
@@ -89,6 +96,8 @@ async fn send_heartbeats(cluster: Arc<Cluster>, node: NodeId) {
         reported_version: 0,
         acked_at: Instant::now(),
         waiting_since: None,
+        sent_status: None,
+        next_examination: Duration::ZERO,
     };
     let mut news = cluster.announcement_changes.subscribe();
     while let Some(link) = cluster.endpoint.connection(node, Channel::Control) {
@@ -128,6 +137,7 @@ impl Cluster {
         if heartbeats.incarnation != remote.incarnation {
             (heartbeats.incarnation, heartbeats.acked_version) = (remote.incarnation, 0);
             (heartbeats.reported_version, heartbeats.waiting_since) = (0, None);
+            heartbeats.sent_status = None;
             self.liveness.lock().peer_restarted(node);
         }
         let sent = self.clock.boottime();
@@ -143,6 +153,7 @@ impl Cluster {
             Some(Ok(echo)) => {
                 self.endpoint
                     .reset_older_incarnations(node, remote.incarnation);
+                self.endpoint.check_relay(node);
                 let now = self.clock.boottime();
                 heartbeats.waiting_since = None;
                 self.delays
@@ -151,9 +162,12 @@ impl Cluster {
                 heartbeats.acked_version = heartbeat::decode_response(echo).unwrap_or(0);
                 heartbeats.acked_at = Instant::now();
                 self.send_report(link, node, heartbeats).await;
+                if self.send_status(link, &remote, heartbeats).await.is_none() {
+                    self.endpoint.reset(node);
+                }
             }
             Some(Err(PeerConnectionError::Disconnected)) => self.connection_lost(node, heartbeats),
-            Some(Err(PeerConnectionError::Rejected(_))) => heartbeats.waiting_since = None,
+            Some(Err(_)) => heartbeats.waiting_since = None,
             // Requests on these connections fail now instead of running into their own timeouts.
             None => self.endpoint.reset(node),
         }
@@ -177,6 +191,48 @@ impl Cluster {
         if let Some(Ok(_)) = self.wait_for_peer(node, asked).await {
             heartbeats.reported_version = version;
         }
+    }
+
+    /// Sends this broker's status if it has changed, or to get that of a peer that cannot send its own. Also tests whether
+    /// large packets pass, if requests wait or another link has broken. Returns `None` if the peer has not responded in time.
+    async fn send_status(
+        &self,
+        link: &PeerConnection,
+        remote: &RemoteBroker,
+        heartbeats: &mut HeartbeatState,
+    ) -> Option<()> {
+        let now = self.clock.boottime();
+        let examines = now >= heartbeats.next_examination;
+        if examines {
+            heartbeats.next_examination = now + STATUS_INTERVAL;
+        }
+        let sent_version = heartbeats.sent_status.as_ref().map(|it| it.version);
+        let is_due = sent_version != Some(self.statuses.lock().own().version)
+            || examines && !self.is_alive(remote.node);
+        let data = || self.endpoint.connection(remote.node, Channel::Data);
+        let mut probes = examines && data().is_some_and(|it| it.may_be_stuck());
+        if is_due {
+            let status = self.statuses.lock().own().clone();
+            let asked = link.request(
+                PeerRequestKind::Heartbeat,
+                STATUS_GROUP,
+                vec![status.encode()],
+            );
+            match self.wait_for_peer(remote.node, asked).await? {
+                Ok(response) => BrokerStatus::decode(&response)
+                    .into_iter()
+                    .for_each(|it| self.set_status(remote, it)),
+                Err(PeerConnectionError::Disconnected) => return Some(()),
+                Err(_is_too_old) => {}
+            }
+            let count = status.reaches.len();
+            let before = heartbeats.sent_status.replace(status);
+            probes |= before.is_some_and(|it| it.reaches.len() > count);
+        }
+        if probes {
+            self.wait_for_peer(remote.node, link.probe()).await?;
+        }
+        Some(())
     }
 
     /// Waits for a response until the peer's timeout, which may grow meanwhile.

@@ -22,7 +22,7 @@ mod gap_tests;
 
 pub(crate) use network::RaftPeerClient;
 pub(crate) use retry::{RetryDelays, WaitingGroups};
-pub(crate) use service::handle_raft_request;
+pub(crate) use service::{handle_raft_request, term_before_pre_vote};
 pub(crate) use wire::{
     APPEND_HEAD_BYTES, PeerVoteRequest, RequestBody, decode_append_request, decode_frames,
     encode_frames,

@@ -110,12 +110,11 @@ impl RaftPeerClient {
 
     async fn request(
         &self,
-        channel: Channel,
         kind: PeerRequestKind,
         body: Vec<Bytes>,
         within: Duration,
     ) -> Rpc<Bytes> {
-        let link = self.link(channel)?;
+        let link = self.link(Channel::Control)?;
         let within = self.delays.at_least(within);
         let asked = timeout(within, link.request(kind, self.group, body)).await;
         let response = asked.map_err(|_late| unreachable(&PeerConnectionError::Disconnected))?;
@@ -240,8 +239,9 @@ impl RaftPeerClient {
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerConnectionError> {
         let endpoint = self.endpoint.as_ref();
-        let link =
-            endpoint.and_then(|endpoint| endpoint.connection(voter.host(), Channel::Control));
+        let link = endpoint.and_then(|endpoint| {
+            endpoint.connection_to(voter.host(), Uuid::nil(), Channel::Control)
+        });
         let link = link.ok_or(PeerConnectionError::Disconnected)?;
         let body = vec![wire::encode_vote_request(request)];
         let asked = timeout(
@@ -274,7 +274,7 @@ impl RaftPeerClient {
         within: Duration,
     ) -> Rpc<VoteResponse<TypeConfig>> {
         let body = vec![wire::encode_vote_request(request)];
-        let response = self.request(Channel::Control, kind, body, within).await?;
+        let response = self.request(kind, body, within).await?;
         wire::decode_vote_response(response).map_err(malformed)
     }
 }
@@ -490,7 +490,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let body = wire::encode_snapshot_request(&vote, &snapshot.snapshot);
-        let sending = self.request(Channel::Data, PeerRequestKind::Snapshot, body, DATA_TIMEOUT);
+        let sending = async {
+            let (link, kind) = (self.link(Channel::Data)?, PeerRequestKind::Snapshot);
+            let response = link.request_in_pieces(kind, self.group, body, DATA_TIMEOUT);
+            response.await.map_err(|error| unreachable(&error))
+        };
         let answer = tokio::select! {
             closed = cancel => return Err(closed.into()),
             answer = sending => answer,
@@ -514,12 +518,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         let body = vec![wire::encode_transfer_request(&request)];
         let within = option.soft_ttl();
         let response = self
-            .request(
-                Channel::Control,
-                PeerRequestKind::TransferLeader,
-                body,
-                within,
-            )
+            .request(PeerRequestKind::TransferLeader, body, within)
             .await?;
         wire::decode_transfer_response(response).map_err(malformed)
     }

@@ -6,6 +6,7 @@ use futures::future::join;
 use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use ottla_platform::planted::PlantedBug;
+use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
@@ -65,6 +66,12 @@ pub(crate) fn handle_raft_request(
     Some(order.run(is_slow, executing))
 }
 
+/// The term that the sender of a pre-vote is in; `None` if the request is malformed.
+pub(crate) fn term_before_pre_vote(body: &Bytes) -> Option<LeaderEpoch> {
+    let asked = wire::decode_vote_request(body.clone()).ok()?;
+    Some(LeaderEpoch(asked.vote.leader_id().term.0.0.checked_sub(1)?))
+}
+
 fn decode_request(
     kind: PeerRequestKind,
     body: Bytes,
@@ -79,6 +86,7 @@ fn decode_request(
             wire::decode_transfer_request(body).map(RaftRequest::Transfer)
         }
         PeerRequestKind::AppendBundle
+        | PeerRequestKind::Piece
         | PeerRequestKind::Heartbeat
         | PeerRequestKind::Metadata
         | PeerRequestKind::Transactions

@@ -42,6 +42,10 @@ impl ElectionProgress {
         steps.next_step_due = now + patience.min(PATIENCE_MAX);
     }
 
+    pub(crate) fn is_saving_vote(&self) -> bool {
+        self.0.lock().is_saving_vote
+    }
+
     /// Counts a vote request until the result is dropped.
     pub(crate) fn track_vote_request(self: &Arc<Self>) -> PendingVoteRequest {
         self.0.lock().vote_requests += 1;

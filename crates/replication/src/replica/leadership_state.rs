@@ -4,7 +4,7 @@
 //! a leader, but does not lead itself; observers are notified after each change.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use ottla_platform::clock::Clock;
@@ -49,6 +49,8 @@ pub(crate) struct LeadershipState {
     current: watch::Sender<Leadership>,
     /// This broker does not reach a majority of the group: another replica may lead too.
     majority_lost: AtomicBool,
+    /// The latest term that a candidate has been in.
+    latest_term: AtomicI32,
     /// The term in which this leader last started a leadership transfer, and when. Lock order: nothing else
     /// is locked while it is held.
     transfer_started: Mutex<Option<(LeaderEpoch, Duration)>>,
@@ -75,6 +77,7 @@ impl LeadershipState {
             observers,
             current: watch::Sender::new(leadership),
             majority_lost: AtomicBool::new(false),
+            latest_term: AtomicI32::new(0),
             transfer_started: Mutex::default(),
             lease_granted_until,
             promise: Mutex::default(),
@@ -121,6 +124,17 @@ impl LeadershipState {
         if self.majority_lost.swap(is_lost, Ordering::Relaxed) != is_lost {
             self.observers.wake_waiters();
         }
+    }
+
+    /// Notes the term of a replica that asks for a pre-vote, which Raft itself does not act on.
+    pub(crate) fn note_term(&self, term: LeaderEpoch) {
+        if self.latest_term.fetch_max(term.0, Ordering::Relaxed) < term.0 {
+            self.observers.wake_group();
+        }
+    }
+
+    pub(crate) fn latest_term(&self) -> LeaderEpoch {
+        LeaderEpoch(self.latest_term.load(Ordering::Relaxed))
     }
 
     /// Notes that this leader starts to transfer its leadership.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +17,12 @@ use super::endpoint::Endpoint;
 use super::frame::HEAD_BYTES_MAX;
 use super::frame_reader::PeerFrameReader;
 use super::handshake::{
-    Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, TOO_OLD, send,
+    Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, RemoteBroker,
+    TOO_OLD, send,
 };
 use super::inbound::{InboundConnection, PeerRequestHandler};
 use super::limits::{ACCEPT_TIMEOUT, HANDSHAKE_BYTES_MAX};
+use super::peer_connection::PeerConnection;
 use super::security::PeerStream;
 use super::{discovery, operator};
 
@@ -40,6 +43,11 @@ impl Endpoint {
     ) {
         let mut handshakes = Handshakes::default();
         let mut connections = JoinSet::new();
+        let me = RemoteBroker::new(self.me(), &HandshakeDetails::default());
+        let (local, driver) = PeerConnection::local(me, Arc::clone(&service));
+        let local = Arc::new(local);
+        *self.local.lock() = Arc::downgrade(&local);
+        connections.spawn(driver);
         tokio::pin!(stop);
         loop {
             let accepted = tokio::select! {
@@ -48,16 +56,19 @@ impl Endpoint {
                 Some(done) = handshakes.tasks.join_next() => {
                     // Displaced handshakes are cancelled.
                     if let Ok(Some((peer, inbound))) = done {
-                        if inbound.channel == Channel::Client {
+                        let is_client = inbound.channel == Channel::Client;
+                        // The connections that are relayed for clients leave room for those of replication.
+                        let count_max = INBOUND_MAX >> u8::from(is_client);
+                        if is_client && inbound.details.relay_to.is_none() {
                             self.hand_over_client(inbound);
-                        } else if connections.len() < INBOUND_MAX {
+                        } else if connections.len() < count_max {
                             let endpoint = Arc::clone(&self);
                             connections.spawn(endpoint.serve_one(peer, inbound, Arc::clone(&service)));
                         } else {
                             tracing::warn!(
                                 %peer,
                                 "Closed a connection from another broker: this broker has reached its \
-                                 fixed limit of {INBOUND_MAX} incoming inter-broker connections"
+                                 fixed limit of {count_max} incoming inter-broker connections"
                             );
                         }
                     }
@@ -89,10 +100,16 @@ impl Endpoint {
         inbound: InboundConnection,
         service: Arc<dyn PeerRequestHandler>,
     ) {
-        let (channel, serving) = (
-            inbound.channel,
-            inbound.serve(service, Arc::clone(self.admission())),
-        );
+        let channel = inbound.channel;
+        let endpoint = Arc::clone(&self);
+        let serving = async move {
+            let Some(target) = inbound.details.relay_to else {
+                let admission = Arc::clone(endpoint.admission());
+                return inbound.serve(service, admission).await;
+            };
+            let stream = inbound.read.into_inner().unsplit(inbound.write);
+            endpoint.relay(stream.into_socket(), target).await
+        };
         let served = match channel {
             Channel::Data | Channel::Client => serving.await,
             Channel::Control => {
@@ -100,8 +117,14 @@ impl Endpoint {
                 AbortOnDrop(runtime.spawn(serving)).join().await
             }
         };
-        if let Err(reason) = served {
-            tracing::debug!(%peer, %reason, "A connection from another broker ended");
+        match served {
+            Err(reason) if reason.kind() == io::ErrorKind::Other => {
+                tracing::warn!(%peer, %reason, "Closed a connection from another broker");
+            }
+            Err(reason) => {
+                tracing::debug!(%peer, %reason, "A connection from another broker ended")
+            }
+            Ok(()) => {}
         }
     }
 }
@@ -201,6 +224,9 @@ async fn accept_handshake(
     };
     endpoint.admission().note_directory(&hello.from);
     endpoint.admission().note_address(hello.from.node, &details);
+    if hello.channel == Channel::Control {
+        endpoint.reconnect_now(hello.from.node);
+    }
     read.set_frame_bytes_max(frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
     Some(InboundConnection {
         channel: hello.channel,
@@ -230,6 +256,7 @@ async fn respond_to_hello(
     let status = endpoint.check_caller(&hello.from, &details);
     let own = HandshakeDetails {
         status,
+        frame_bytes_max: Some(endpoint.options.frame_bytes_max),
         ..endpoint.admission().own_details()
     };
     send(write, &own.encode()).await.ok()?;
@@ -290,7 +317,7 @@ struct AbortOnDrop(tokio::task::JoinHandle<std::io::Result<()>>);
 impl AbortOnDrop {
     async fn join(mut self) -> std::io::Result<()> {
         let ended = (&mut self.0).await;
-        ended.unwrap_or_else(|ended| Err(std::io::Error::other(ended)))
+        ended.unwrap_or_else(|ended| Err(io::Error::new(io::ErrorKind::Interrupted, ended)))
     }
 }
 

@@ -155,6 +155,7 @@ impl Admission {
     pub(super) fn own_details(&self) -> HandshakeDetails {
         HandshakeDetails {
             accepts_bundles: true,
+            accepts_pieces: true,
             ..self.state.lock().own.clone()
         }
     }

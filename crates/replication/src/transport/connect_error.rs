@@ -24,6 +24,11 @@ pub(super) enum PeerConnectError {
     #[error("the connection attempt timed out")]
     TimedOut,
     #[error(
+        "small packets reach the other broker, but large ones are lost: check the MTU of the network between \
+         the brokers"
+    )]
+    LargePacketsLost,
+    #[error(
         "the other broker did not send a valid handshake: it may still be starting, run an incompatible \
          version, or have a different ottla.peer.security"
     )]

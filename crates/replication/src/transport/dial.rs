@@ -1,7 +1,7 @@
 //! Opening a connection to another broker: the caller's side of the handshake.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use ottla_protocol::types::NodeId;
 use tokio::io::{ReadHalf, WriteHalf};
@@ -10,7 +10,8 @@ use uuid::Uuid;
 
 use super::admission::Admission;
 use super::connect_error::PeerConnectError;
-use super::frame::HEAD_BYTES_MAX;
+use super::endpoint::Endpoint;
+use super::frame::{HEAD_BYTES_MAX, PROBE, PROBE_GROUP, PeerRequest, PeerRequestKind};
 use super::frame_reader::PeerFrameReader;
 use super::handshake::{
     BrokerIdentity, Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse,
@@ -35,6 +36,10 @@ pub(super) struct ConnectionTarget {
     pub(super) delays: Arc<PeerDelays>,
     pub(super) channel: Channel,
     pub(super) frame_bytes_max: usize,
+    /// Knows the possible relays.
+    pub(super) endpoint: Weak<Endpoint>,
+    /// Set if this broker is only wanted as the relay to another one.
+    pub(super) relay_to: Option<NodeId>,
 }
 
 /// A connection after its handshake.
@@ -43,18 +48,81 @@ pub(super) struct OpenConnection {
     pub(super) details: HandshakeDetails,
     pub(super) read: PeerFrameReader<ReadHalf<PeerStream>>,
     pub(super) write: WriteHalf<PeerStream>,
+    pub(super) relay: Option<NodeId>,
+}
+
+impl OpenConnection {
+    pub(super) fn into_stream(self) -> PeerStream {
+        self.read.into_inner().unsplit(self.write)
+    }
+
+    /// A connection that loses large packets would pass heartbeats, but no records.
+    async fn probe(&mut self) -> io::Result<()> {
+        let kind = PeerRequestKind::Heartbeat;
+        let head = PeerRequest::encode_header(u64::MAX, kind, PROBE_GROUP, PROBE.len());
+        send(&mut self.write, &[&head[..], &PROBE[..]].concat()).await?;
+        let response = self.read.next().await?;
+        response
+            .map(drop)
+            .ok_or(io::ErrorKind::UnexpectedEof.into())
+    }
 }
 
 impl ConnectionTarget {
-    pub(super) async fn connect(&self) -> Result<OpenConnection, PeerConnectError> {
+    /// Connects through this relay, or directly.
+    pub(super) async fn connect_through(
+        &self,
+        relay: Option<&ConnectionTarget>,
+    ) -> Result<OpenConnection, PeerConnectError> {
+        let open = |connector: PeerConnector| async move {
+            let stream = match relay {
+                Some(relay) => {
+                    let relayed = Box::pin(relay.connect_directly()).await?;
+                    connector
+                        .secure(relayed.into_stream().into_socket())
+                        .await?
+                }
+                None => self.note_refusal(connector.connect(&self.host, self.port).await)?,
+            };
+            let mut connection = self.do_handshake(&connector, stream).await?;
+            connection.relay = relay.map(|it| it.to);
+            if self.channel != Channel::Client {
+                let probed = connector.step(connection.probe()).await;
+                probed.map_err(|_late| PeerConnectError::LargePacketsLost)??;
+            }
+            Ok(connection)
+        };
+        self.open_securely(open).await
+    }
+
+    fn note_refusal<T>(&self, outcome: Result<T, PeerConnectError>) -> Result<T, PeerConnectError> {
+        let is_refused = matches!(&outcome, Err(PeerConnectError::Io(it)) if it.kind() == io::ErrorKind::ConnectionRefused);
+        if let Some(endpoint) = self.endpoint.upgrade() {
+            endpoint.refusals.lock().insert(self.to, is_refused);
+        }
+        outcome
+    }
+
+    async fn connect_directly(&self) -> Result<OpenConnection, PeerConnectError> {
+        let open = |connector: PeerConnector| async move {
+            let stream = connector.connect(&self.host, self.port).await?;
+            self.do_handshake(&connector, stream).await
+        };
+        self.open_securely(open).await
+    }
+
+    async fn open_securely<F>(
+        &self,
+        open: impl Fn(PeerConnector) -> F,
+    ) -> Result<OpenConnection, PeerConnectError>
+    where
+        F: Future<Output = Result<OpenConnection, PeerConnectError>>,
+    {
         if self.host.is_empty() {
             return Err(PeerConnectError::AddressUnknown);
         }
         let step_timeout = self.delays.at_least(HANDSHAKE_TIMEOUT);
-        let opening = self
-            .security
-            .connect_with(step_timeout, |connector| self.do_handshake(connector));
-        let (opened, tls_failure) = opening.await?;
+        let (opened, tls_failure) = self.security.connect_with(step_timeout, open).await?;
         if let Some(reason) = tls_failure {
             let (peer, channel) = (self.to, self.channel);
             tracing::warn!(%peer, ?channel, %reason, "Connected to a broker without TLS, which ottla.peer.security=both allows");
@@ -64,9 +132,13 @@ impl ConnectionTarget {
 
     async fn do_handshake(
         &self,
-        connector: PeerConnector,
+        connector: &PeerConnector,
+        stream: PeerStream,
     ) -> Result<OpenConnection, PeerConnectError> {
-        let stream = connector.connect(&self.host, self.port).await?;
+        let own_details = HandshakeDetails {
+            relay_to: self.relay_to,
+            ..self.admission.own_details()
+        };
         let (read, mut write) = tokio::io::split(stream);
         let hello = HandshakeRequest {
             channel: self.channel,
@@ -87,7 +159,7 @@ impl ConnectionTarget {
             HandshakeStatus::OtherNode => return Err(PeerConnectError::OtherNode(from.node)),
             HandshakeStatus::SameNode => return Err(PeerConnectError::SameNode),
             _ if !from.sends_details() => return Err(PeerConnectError::TooOld),
-            _ => send(&mut write, &self.admission.own_details().encode()).await?,
+            _ => send(&mut write, &own_details.encode()).await?,
         }
         if status == HandshakeStatus::NoCluster {
             return Err(PeerConnectError::NoCluster);
@@ -107,6 +179,7 @@ impl ConnectionTarget {
             details,
             read,
             write,
+            relay: None,
         })
     }
 

@@ -1,13 +1,13 @@
 //! The connections to all other brokers, and what this broker knows of them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::{fmt, io};
 
 use ottla_platform::planted::PlantedBug;
-use ottla_platform::seed::HashMap;
+use ottla_platform::seed::{HashMap, Random};
 use ottla_protocol::types::NodeId;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
@@ -54,6 +54,15 @@ pub struct Endpoint {
     presence: RwLock<Option<DiscoveryResponse>>,
     pub(super) client_streams: RwLock<Option<Box<dyn ClientStreamHandler>>>,
     pub(super) operator_handler: RwLock<Option<Box<dyn OperatorHandler>>>,
+    /// The brokers that each peer has reported to reach directly.
+    pub(super) relay_targets: Mutex<BTreeMap<NodeId, Vec<NodeId>>>,
+    /// Whether the host of each peer has refused the last connection, so that the peer is known not to be running.
+    pub(super) refusals: Mutex<BTreeMap<NodeId, bool>>,
+    /// Chooses among relays.
+    pub(super) random: Mutex<Random>,
+    /// The connection to this broker itself, while it serves requests.
+    pub(super) local: Mutex<Weak<PeerConnection>>,
+    this: Weak<Endpoint>,
 }
 
 /// Takes over the connections of [`Channel::Client`].
@@ -67,8 +76,14 @@ type PeerConnections = HashMap<(NodeId, Channel), (PeerBroker, Arc<PeerConnectio
 impl Endpoint {
     /// Starts without peers.
     pub fn new(options: EndpointOptions) -> Arc<Endpoint> {
-        Arc::new(Endpoint {
+        let seed = options.me.incarnation.as_u64_pair().1;
+        Arc::new_cyclic(|this| Endpoint {
             options,
+            relay_targets: Mutex::default(),
+            refusals: Mutex::default(),
+            random: Mutex::new(Random::new(seed)),
+            local: Mutex::default(),
+            this: Weak::clone(this),
             connections: RwLock::default(),
             admission: Arc::default(),
             replaced: ReplacedDirectories::default(),
@@ -158,7 +173,7 @@ impl Endpoint {
         }
     }
 
-    fn target(&self, peer: &PeerBroker, channel: Channel) -> ConnectionTarget {
+    pub(super) fn target(&self, peer: &PeerBroker, channel: Channel) -> ConnectionTarget {
         ConnectionTarget {
             me: self.options.me.clone(),
             security: Arc::clone(&self.options.security),
@@ -170,6 +185,8 @@ impl Endpoint {
             delays: Arc::clone(&self.options.delays),
             channel,
             frame_bytes_max: self.options.frame_bytes_max,
+            endpoint: Weak::clone(&self.this),
+            relay_to: None,
         }
     }
 
@@ -193,7 +210,7 @@ impl Endpoint {
         })?;
         let opened = self.target(&peer, Channel::Client).connect().await;
         let connection = opened.map_err(|error| io::Error::other(error.to_string()))?;
-        Ok(connection.read.into_inner().unsplit(connection.write))
+        Ok(connection.into_stream())
     }
 
     /// Sets who gets the accepted connections of [`Channel::Client`]; without one they are closed.
@@ -209,13 +226,17 @@ impl Endpoint {
             .map(|(_, link)| Arc::clone(link))
     }
 
-    /// The connection to a peer if it has this log directory; nil matches any.
+    /// The connection to a broker, which may be this one, if it has this log directory; nil matches any.
     pub(crate) fn connection_to(
         &self,
         node: NodeId,
         directory: Uuid,
         channel: Channel,
     ) -> Option<Arc<PeerConnection>> {
+        if node == self.me().node {
+            let is_here = directory.is_nil() || directory == self.me().directory;
+            return self.local.lock().upgrade().filter(|_| is_here);
+        }
         let links = self.connections.read();
         let (peer, link) = links.get(&(node, channel))?;
         let is_there = peer.directory.is_none_or(|known| known == directory);
@@ -228,6 +249,21 @@ impl Endpoint {
         let links = self.connections.read();
         let peers = links.values().map(|(peer, _)| (peer.node, peer.clone()));
         peers.collect()
+    }
+
+    /// The IDs of the peers, in ascending order.
+    pub(crate) fn peer_ids(&self) -> Vec<NodeId> {
+        let links = self.connections.read();
+        let control = links.keys().filter(|(_, it)| *it == Channel::Control);
+        let mut ids = Vec::from_iter(control.map(|(node, _)| *node));
+        ids.sort_unstable();
+        ids
+    }
+
+    /// A peer has connected, so it is probably worth connecting to.
+    pub(super) fn reconnect_now(&self, node: NodeId) {
+        let links = Channel::ALL.map(|channel| self.connection(node, channel));
+        links.iter().flatten().for_each(|it| it.reconnect_now());
     }
 
     /// Closes all connections to a peer that does not respond any more. They are reopened.

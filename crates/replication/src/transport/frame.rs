@@ -11,6 +11,8 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::frame::SIZE_BYTES;
 
+use super::limits::PROBE_BYTES;
+
 const REQUEST_HEAD: usize = 8 + 1 + 8;
 const REPLY_HEAD: usize = 8 + 1;
 /// The most that a request or response is longer than its body.
@@ -48,7 +50,20 @@ pub enum PeerRequestKind {
     Outline,
     /// Append entries to the logs of many groups. Only a peer whose handshake says so understands this.
     AppendBundle,
+    /// A [piece](super::pieces) of another request. The same condition applies.
+    Piece,
 }
+
+impl PeerRequestKind {
+    pub(super) fn from_code(code: u8) -> Option<PeerRequestKind> {
+        KINDS.get(usize::from(code)).copied()
+    }
+}
+
+/// A *probe* is a heartbeat for this group, which tests whether large packets pass. Its body is [`PROBE`], and so is that
+/// of the response. Release 0.3.0 rejects it as malformed instead, which proves the same for one direction.
+pub(super) const PROBE_GROUP: u64 = 2;
+pub(super) static PROBE: [u8; PROBE_BYTES] = [0xff; PROBE_BYTES];
 
 /// Why a request was not carried out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +90,7 @@ pub enum PeerError {
     Unavailable,
 }
 
-const KINDS: [PeerRequestKind; 15] = [
+const KINDS: [PeerRequestKind; 16] = [
     PeerRequestKind::Append,
     PeerRequestKind::Vote,
     PeerRequestKind::PreVote,
@@ -91,6 +106,7 @@ const KINDS: [PeerRequestKind; 15] = [
     PeerRequestKind::Share,
     PeerRequestKind::Outline,
     PeerRequestKind::AppendBundle,
+    PeerRequestKind::Piece,
 ];
 
 const ERRORS: [PeerError; 6] = [
@@ -132,7 +148,7 @@ impl PeerRequest {
     /// `None` if it is malformed.
     pub(super) fn decode(mut frame: Bytes) -> Option<PeerRequest> {
         let number = frame.try_get_u64().ok()?;
-        let kind = *KINDS.get(usize::from(frame.try_get_u8().ok()?))?;
+        let kind = PeerRequestKind::from_code(frame.try_get_u8().ok()?)?;
         let group = frame.try_get_u64().ok()?;
         Some(PeerRequest {
             number,

@@ -7,6 +7,7 @@ use super::handshake::{HandshakeDetails, HandshakeRequest, HandshakeResponse};
 
 pub(crate) fn decode(bytes: &Bytes) {
     let _ = PeerRequest::decode(bytes.clone());
+    let _ = super::pieces::ReceivedPieces::default().add(bytes.clone());
     let _ = decode_response(bytes.clone());
     let _ = HandshakeRequest::decode(bytes);
     let _ = HandshakeResponse::decode(bytes);

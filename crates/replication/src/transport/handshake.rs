@@ -72,6 +72,12 @@ pub(super) struct HandshakeDetails {
     pub(super) generations: GenerationHistory,
     /// The sender understands [`PeerRequestKind::AppendBundle`](super::PeerRequestKind::AppendBundle).
     pub(super) accepts_bundles: bool,
+    /// The sender understands [`PeerRequestKind::Piece`](super::PeerRequestKind::Piece).
+    pub(super) accepts_pieces: bool,
+    /// The largest body of a request that the sender accepts. Release 0.3.0 does not tell.
+    pub(super) frame_bytes_max: Option<usize>,
+    /// The caller wants the receiver as its [relay](super::relay) to this broker.
+    pub(super) relay_to: Option<NodeId>,
 }
 
 impl HandshakeDetails {
@@ -90,6 +96,10 @@ pub struct RemoteBroker {
     pub node: NodeId,
     pub directory: Uuid,
     pub incarnation: Uuid,
+    /// The broker that an outgoing connection passes through, if it is not direct.
+    pub relay: Option<NodeId>,
+    pub(super) accepts_pieces: bool,
+    pub(super) frame_bytes_max: Option<usize>,
 }
 
 /// The purpose of a connection. Large frames on one channel do not delay the other.
@@ -154,12 +164,15 @@ pub(super) struct HandshakeResponse {
     pub(super) from: BrokerIdentity,
 }
 
-impl From<&BrokerIdentity> for RemoteBroker {
-    fn from(identity: &BrokerIdentity) -> RemoteBroker {
+impl RemoteBroker {
+    pub(super) fn new(identity: &BrokerIdentity, details: &HandshakeDetails) -> RemoteBroker {
         RemoteBroker {
             node: identity.node,
             directory: identity.directory,
             incarnation: identity.incarnation,
+            relay: None,
+            accepts_pieces: details.accepts_pieces,
+            frame_bytes_max: details.frame_bytes_max,
         }
     }
 }

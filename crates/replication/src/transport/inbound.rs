@@ -12,11 +12,14 @@ use ottla_platform::net::write_all;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::admission::Admission;
-use super::frame::{PeerError, PeerRequest, PeerRequestKind, encode_response_header};
+use super::frame::{
+    PROBE, PROBE_GROUP, PeerError, PeerRequest, PeerRequestKind, encode_response_header,
+};
 use super::frame_reader::PeerFrameReader;
 use super::gather::gather;
 use super::handshake::{BrokerIdentity, Channel, HandshakeDetails, RemoteBroker};
 use super::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX};
+use super::pieces::ReceivedPieces;
 use super::security::PeerStream;
 
 /// A request from another broker.
@@ -71,6 +74,7 @@ impl InboundConnection {
     async fn handle_requests(mut self, service: Arc<dyn PeerRequestHandler>) -> io::Result<()> {
         let mut answering = FuturesUnordered::new();
         let mut answering_bytes = 0;
+        let mut pieces = ReceivedPieces::default();
         loop {
             let has_room = answering.is_empty()
                 || answering.len() < ACTIVE_REQUESTS_MAX
@@ -83,7 +87,7 @@ impl InboundConnection {
                         return Err(io::Error::other("the other broker sent a malformed request"));
                     };
                     answering_bytes += size;
-                    let mut response = self.handle_request(&*service, request, size);
+                    let mut response = self.handle_request(&*service, &mut pieces, request, size);
                     // The first poll keeps requests in order.
                     match (&mut response).now_or_never() {
                         Some(done) => answering.push(std::future::ready(done).boxed()),
@@ -118,6 +122,7 @@ impl InboundConnection {
     fn handle_request(
         &self,
         service: &dyn PeerRequestHandler,
+        pieces: &mut ReceivedPieces,
         request: PeerRequest,
         size: usize,
     ) -> BoxFuture<'static, EncodedResponse> {
@@ -127,10 +132,21 @@ impl InboundConnection {
             group,
             body,
         } = request;
-        let response = service.handle(
-            &RemoteBroker::from(&self.identity),
-            IncomingRequest { kind, group, body },
-        );
+        let handle = |kind, body| {
+            let from = RemoteBroker::new(&self.identity, &self.details);
+            service.handle(&from, IncomingRequest { kind, group, body })
+        };
+        let ready = |answer| -> ResponseFuture { std::future::ready(answer).boxed() };
+        let response = match kind {
+            PeerRequestKind::Heartbeat if group == PROBE_GROUP => {
+                ready(Ok(Bytes::from_static(&PROBE)))
+            }
+            PeerRequestKind::Piece => match pieces.add(body) {
+                Ok(Some((kind, body))) => handle(kind, body),
+                incomplete => ready(incomplete.map(|_| Bytes::new())),
+            },
+            _ => handle(kind, body),
+        };
         Box::pin(async move {
             let parts = match response.await {
                 Ok(body) => vec![encode_response_header(number, None, body.len()), body],

@@ -25,6 +25,12 @@ pub(super) const ACTIVE_REQUESTS_MAX: usize = 1024;
 pub(super) const ACTIVE_REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Bytes of the requests on one connection that are not answered yet; a single larger one is sent alone.
 pub(super) const UNANSWERED_BYTES_MAX: usize = 64 << 20;
+/// A snapshot that is larger than this is sent in pieces of this size, ...
+pub(super) const PIECE_BYTES: usize = 512 << 10;
+/// ... up to this size in all. The state of the most producers that a log keeps takes less than 200 MiB.
+pub(super) const PIECED_REQUEST_BYTES_MAX: usize = 1 << 30;
+/// A probe fills a packet even on a network with jumbo frames.
+pub(super) const PROBE_BYTES: usize = 10_000;
 /// Space added to a read buffer when it is empty.
 pub(super) const READ_BUFFER_BYTES: usize = 256 << 10;
 

@@ -13,6 +13,8 @@
 //! - [`frame`]: the encoding of requests and responses;
 //! - [`connect_error`]: why connecting fails;
 //! - [`dial`]: opening a connection;
+//! - [`relay`]: connections through a third broker;
+//! - [`pieces`]: requests that are larger than a frame;
 //! - [`peer_connection`]: an outgoing connection, reopened when it breaks;
 //! - [`endpoint`]: the connections to all other brokers;
 //! - [`inbound`]: an accepted connection;
@@ -35,6 +37,8 @@ mod inbound;
 mod limits;
 mod operator;
 mod peer_connection;
+mod pieces;
+mod relay;
 mod replaced_directories;
 mod security;
 #[cfg(test)]

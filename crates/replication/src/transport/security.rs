@@ -74,7 +74,9 @@ impl PeerSecurity {
         let tls = self.tls();
         let is_encrypted = tls.is_some();
         match exchange(connector(tls)).await {
-            Err(PeerConnectError::TimedOut) => Err(PeerConnectError::TimedOut),
+            Err(late @ (PeerConnectError::TimedOut | PeerConnectError::LargePacketsLost)) => {
+                Err(late)
+            }
             Err(failure) if is_encrypted && self.accepts_plaintext => {
                 match exchange(connector(None)).await {
                     Ok(done) => Ok((done, Some(failure))),
@@ -99,7 +101,10 @@ impl PeerConnector {
         host: &str,
         port: u16,
     ) -> Result<PeerStream, PeerConnectError> {
-        let socket = self.step(connect(host, port)).await??;
+        self.secure(self.step(connect(host, port)).await??).await
+    }
+
+    pub(super) async fn secure(&self, socket: Socket) -> Result<PeerStream, PeerConnectError> {
         let Some(tls) = &self.tls else {
             return Ok(MaybeTlsStream::Plain(socket));
         };

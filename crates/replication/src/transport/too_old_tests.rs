@@ -54,6 +54,8 @@ async fn a_broker_that_calls_an_old_one_names_the_upgrade_step() {
     for (from, details) in old_brokers() {
         let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
         let target = ConnectionTarget {
+            endpoint: std::sync::Weak::new(),
+            relay_to: None,
             me: identity("c", 2),
             security: Arc::default(),
             to: NodeId(1),

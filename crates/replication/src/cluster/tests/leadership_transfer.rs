@@ -70,7 +70,9 @@ async fn a_leader_steps_down_without_voting_for_another_replica() {
         harness.stop(*other).await;
     }
     let partition = harness.nodes[&leader].partitions[&1].clone();
-    partition.step_down().await;
+    partition
+        .step_down(LeaderEpoch(partition.leader_epoch().0 + 1))
+        .await;
     let vote = decode_vote(&partition.log().read_vote().unwrap()).unwrap();
     assert_eq!(NodeId(vote.leader_id.voted_for.0), NodeId::NONE);
 
@@ -88,6 +90,6 @@ async fn a_former_leader_does_not_send_the_entries_that_it_held_back_from_a_witn
     let all_dead: IsDead = Arc::new(|_| true);
     let held_back = || hold_back(&leader.state, term, uncommitted, &all_dead);
     assert_eq!(held_back().await, Ok(()));
-    leader.step_down().await;
+    leader.step_down(LeaderEpoch(term.0 + 1)).await;
     assert_eq!(held_back().await, Err(LeadershipEnded));
 }

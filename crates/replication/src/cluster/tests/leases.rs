@@ -34,6 +34,8 @@ async fn only_data_to(port: u16) -> u16 {
 async fn a_data_connection_is_closed_if_no_heartbeats_get_through() {
     let harness = ClusterHarness::start(0).await;
     let mut peers = harness.peers();
+    // The third broker would be a relay.
+    peers.truncate(2);
     peers[1].port = only_data_to(harness.ports[&2]).await;
     let cluster = &harness.nodes[&1].cluster;
     cluster.set_peers(peers);
