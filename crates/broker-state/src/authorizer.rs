@@ -230,6 +230,7 @@ mod tests {
             software: Default::default(),
             tenant: Default::default(),
             used_topics: Default::default(),
+            failures: Default::default(),
         }
     }
 

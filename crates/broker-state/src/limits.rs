@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-/// How long a shutdown may take. Docker kills a container after ten seconds.
+/// How long a shutdown may go on without progress. Docker kills a container after ten seconds.
 pub const STOP_MAX: Duration = Duration::from_secs(8);
 
 /// Queued plans for the partition manager; the metadata runner waits while the queue is full.

@@ -3,7 +3,7 @@
 //! After failures other replicas lead, and some brokers lead more than their share. Each leader transfers leadership
 //! to the preferred replica, periodically (`auto.leader.rebalance.enable`) or when a client requests it
 //! (ElectLeaders). [`plan_election`] is a pure function. The periodic check passes over a preferred replica whose disk is
-//! slow, or was slow or stalled a short while ago.
+//! slow, or was slow or stalled a short while ago, and one whose broker comes and goes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,8 +126,9 @@ impl LeaderBalancer {
             let mut partitions =
                 led_instead_of_preferred(&image, self.node_id, |group| self.peers.leader(group));
             partitions.retain(|partition| {
-                let condition = |it: &NodeId| self.peers.replica_condition(*it, partition.group_id);
-                partition.replicas.first().and_then(condition).is_none()
+                let condition = |it: NodeId| self.peers.replica_condition(it, partition.group_id);
+                let is_well = |it: &NodeId| self.peers.is_steady(*it) && condition(*it).is_none();
+                partition.replicas.first().is_some_and(is_well)
             });
             if !partitions.is_empty() {
                 tracing::info!(

@@ -1,47 +1,88 @@
 //! Producer ids, from blocks that the controller allocates.
 //!
-//! An id is assigned only once. The rest of a block is lost at a restart and never used again: there are enough ids.
+//! An id is assigned only once. The rest of a block is lost at a restart and never used again: there are enough ids. The next
+//! block is requested early, so that producers can start while there is no controller.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::sleep;
 
 use crate::metadata_runner::MetadataHandle;
+
+/// The next block is requested when this few ids are left.
+const RESERVE: i64 = 500;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The producer ids that this broker may assign.
 #[derive(Default)]
 pub struct ProducerIds {
-    /// The current block. The lock is held for a single access.
-    block: Mutex<Range<i64>>,
-    /// Held while a new block is requested, so that one request serves all waiting callers. Taken before `block`.
+    /// The current block and the next one. The lock is held for a single access.
+    blocks: Mutex<[Range<i64>; 2]>,
+    /// Held while a new block is requested, so that one request serves all waiting callers. Taken before `blocks`.
     refill: tokio::sync::Mutex<()>,
+    runs_low: Notify,
 }
 
 impl ProducerIds {
-    /// The next id, if the current block has one left.
+    /// The next id, if there is one left.
     pub fn try_take(&self) -> Option<i64> {
-        self.block.lock().next()
+        let id = self.blocks.lock().iter_mut().find_map(Iterator::next);
+        if self.left() < RESERVE {
+            self.runs_low.notify_one();
+        }
+        id
     }
 
-    /// Gives up the current block if it has ids below this one.
+    /// Gives up the blocks that have ids below this one.
     pub fn discard_below(&self, first: i64) {
-        let mut block = self.block.lock();
-        if block.start < first {
+        let mut blocks = self.blocks.lock();
+        for block in blocks.iter_mut().filter(|it| it.start < first) {
             *block = Range::default();
         }
+        self.runs_low.notify_one();
     }
 
     /// The next id, from a new block if necessary.
     pub async fn take(&self, metadata: &MetadataHandle) -> Result<i64, ErrorCode> {
-        let _refilling = self.refill.lock().await;
         if let Some(id) = self.try_take() {
             return Ok(id);
         }
-        let block = metadata.allocate_producer_ids().await?;
-        let mut current = self.block.lock();
-        *current = block;
+        let refilled = self.refill_below(1, metadata).await;
         // Kafka's error while it cannot get a block; producers retry.
-        current.next().ok_or(ErrorCode::CoordinatorLoadInProgress)
+        let unavailable = ErrorCode::CoordinatorLoadInProgress;
+        match refilled {
+            Ok(()) => self.try_take().ok_or(unavailable),
+            Err(ErrorCode::NotController) => Err(unavailable),
+            Err(code) => Err(code),
+        }
+    }
+
+    /// Keeps ids in reserve, forever.
+    pub async fn keep_reserve(&self, metadata: &MetadataHandle) {
+        loop {
+            match self.refill_below(RESERVE, metadata).await {
+                Err(ErrorCode::NotController) => sleep(RETRY_PAUSE).await,
+                Ok(()) | Err(_) => self.runs_low.notified().await,
+            }
+        }
+    }
+
+    fn left(&self) -> i64 {
+        self.blocks.lock().iter().map(|it| it.end - it.start).sum()
+    }
+
+    async fn refill_below(&self, count: i64, metadata: &MetadataHandle) -> Result<(), ErrorCode> {
+        let _refilling = self.refill.lock().await;
+        if self.left() < count {
+            let block = metadata.allocate_producer_ids().await?;
+            let mut blocks = self.blocks.lock();
+            let rest = blocks.iter().find(|it| !it.is_empty()).cloned();
+            *blocks = [rest.unwrap_or_default(), block];
+        }
+        Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! Admin requests wait for a controller until their own timeout, because some clients do not retry NOT_CONTROLLER. The
-//! broker's own tasks give up sooner, and try again in their next round.
+//! Admin requests wait for a controller until their own timeout, because some clients do not retry NOT_CONTROLLER. A broker
+//! that is cut off from the others does not wait, so that the client can ask one of them. The broker's own tasks give up sooner, and try again in their next round.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -51,14 +51,17 @@ impl ControllerRoute {
                     && let Ok(mut reply) = self.change(&input).await
                 {
                     recognize_own_topics(&input, &mut reply, &self.metadata_cache.current());
-                    return reply;
+                    return Ok(reply);
+                }
+                if self.peers.is_cut_off() || self.peers.is_out_of_touch() {
+                    return Err(ErrorCode::NotController);
                 }
                 sleep(pause).await;
                 pause = RETRY_PAUSE_MAX.min(pause * 2);
             }
         };
         let decided = timeout_at(deadline, decided);
-        Box::pin(async { decided.await.map_err(|_elapsed| ErrorCode::RequestTimedOut) })
+        Box::pin(async { decided.await.unwrap_or(Err(ErrorCode::RequestTimedOut)) })
     }
 
     /// Whether the controller is another broker that does not respond. If it is only paused, a change that was sent to it

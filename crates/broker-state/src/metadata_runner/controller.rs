@@ -1,7 +1,7 @@
 //! The controller: what the leader of the metadata partition does. It fences silent brokers, chooses
 //! the members and voters of the metadata quorum, places witnesses, and gives the cluster its secret.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use ottla_metadata::operations::{
     AlterReassignments, CreateClusterSecret, DeleteExpiredTokens, FenceBroker, ReplaceLogDirectory,
     SetWitnesses, replicas_in_lost_directories,
 };
-use ottla_metadata::record::{ClusterSecret, VoterPolicy};
+use ottla_metadata::record::ClusterSecret;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset};
@@ -24,6 +24,7 @@ use uuid::Uuid;
 
 use super::MetadataHandle;
 use super::quorum::QuorumTracker;
+use super::voters::plan_voters;
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::replica_keys;
 
@@ -93,6 +94,10 @@ impl Controller {
             let now = self.clock.monotonic();
             for fence in sessions.plan(now, self.session_timeout, &image, is_alive) {
                 let (node, fenced) = (fence.broker, fence.fenced);
+                // It has had itself fenced.
+                if !fenced && self.peers.is_stopping(node) {
+                    continue;
+                }
                 // What fails now is tried again in the next pass.
                 if let Ok(Ok(())) = self.metadata.set_fenced(fence).await {
                     if fenced {
@@ -107,7 +112,8 @@ impl Controller {
             }
             self.delete_expired_tokens(&image).await;
             if (self.is_bootstrapped)() {
-                self.update_quorum_members(&image, epoch);
+                let is_gone = |node| sessions.has_expired(node, now, self.session_timeout);
+                self.update_quorum_members(&image, epoch, is_gone);
                 if needs_secret(&image) {
                     let secret = ClusterSecret(secret_bytes());
                     let create = CreateClusterSecret { secret };
@@ -143,8 +149,13 @@ impl Controller {
     }
 
     /// Sets the members of the metadata quorum.
-    fn update_quorum_members(&self, image: &MetadataImage, epoch: LeaderEpoch) {
-        let (voters, learners) = plan_voters(&self.partition.voters(), image);
+    fn update_quorum_members(
+        &self,
+        image: &MetadataImage,
+        epoch: LeaderEpoch,
+        is_gone: impl Fn(NodeId) -> bool,
+    ) {
+        let (voters, learners) = plan_voters(&self.partition.voters(), image, is_gone);
         // A last broker that was unregistered goes on alone.
         if !voters.is_empty() {
             let with_directories = |nodes: Vec<NodeId>| {
@@ -180,9 +191,12 @@ impl Controller {
 
     /// Returns whether there was anything to change.
     async fn place_witnesses(&self, image: &MetadataImage) -> bool {
+        let hosts = image.surviving_brokers();
+        let can_grow = hosts.filter(|it| !image.is_cordoned(it.id)).count() > 2;
         let plan = SetWitnesses::plan(image, |topic, partition| {
-            let will_grow =
-                partition.auto_replication_factor && (self.replication_factor)(topic) > 2;
+            let will_grow = can_grow
+                && partition.auto_replication_factor
+                && (self.replication_factor)(topic) > 2;
             self.places_witnesses && !will_grow
         });
         let partitions = plan.partitions.len();
@@ -240,6 +254,11 @@ struct BrokerSessions {
 }
 
 impl BrokerSessions {
+    fn has_expired(&self, node: NodeId, now: Duration, session_max: Duration) -> bool {
+        let since = self.silent_since.get(&node);
+        since.is_some_and(|it| now.saturating_sub(*it) > session_max)
+    }
+
     /// Which brokers are to be fenced or unfenced.
     fn plan(
         &mut self,
@@ -275,150 +294,10 @@ impl BrokerSessions {
     }
 }
 
-/// Limit of automatically chosen voters.
-const VOTERS_MAX: usize = 5;
-
-/// Chooses the voters of the metadata quorum and its learners: an odd number of voters, as many as
-/// there are brokers for and five at most. Voters stay for as long as possible; a fenced one is
-/// replaced only when another broker can take its place.
-///
-/// An administrator's choice takes precedence: a removed voter does not vote unless nobody else
-/// could; an added one votes, however many voters that makes.
-pub fn plan_voters(voters: &[NodeId], image: &MetadataImage) -> (Vec<NodeId>, Vec<NodeId>) {
-    let brokers: BTreeSet<NodeId> = image.brokers().map(|broker| broker.id).collect();
-    let has = |node: &NodeId, vote| {
-        image
-            .broker(*node)
-            .is_some_and(|it| it.voter_policy == vote)
-    };
-    let is_active = |node: &NodeId| image.broker(*node).is_some_and(|it| it.is_active());
-    let all_are_removed = brokers.iter().all(|node| has(node, VoterPolicy::Never));
-    let may_vote = |node: &NodeId| all_are_removed || !has(node, VoterPolicy::Never);
-    let mut ranked: Vec<NodeId> = brokers.iter().copied().filter(may_vote).collect();
-    let odd = ranked.len().saturating_sub(1) / 2 * 2 + 1;
-    let now: BTreeSet<NodeId> = voters
-        .iter()
-        .copied()
-        .filter(|it| ranked.contains(it))
-        .collect();
-    // A fenced broker does not become a voter.
-    ranked.retain(|node| is_active(node) || now.contains(node));
-    let is_added = |node: &&NodeId| has(node, VoterPolicy::Always) && !now.contains(node);
-    let added = ranked.iter().filter(is_added).count();
-    let count = odd.min(VOTERS_MAX).max(now.len() + added);
-    ranked.sort_by_key(|node| match (is_active(node), now.contains(node)) {
-        _ if has(node, VoterPolicy::Always) => 0,
-        (true, true) => 1,
-        (true, false) => 2,
-        (false, true) => 3,
-        (false, false) => 4,
-    });
-    ranked.truncate(count);
-    ranked.sort();
-    let learners = brokers.into_iter().filter(|node| !ranked.contains(node));
-    let learners = learners.collect();
-    (ranked, learners)
-}
-
 #[cfg(test)]
 mod tests {
-    use ottla_metadata::record::{MetadataRecord, RegisterBrokerRecord};
-
     use super::*;
-
-    /// Brokers with these ids; negative ones are fenced.
-    fn image(brokers: &[i32]) -> MetadataImage {
-        image_where(brokers, |_| VoterPolicy::AsNeeded)
-    }
-
-    fn image_where(brokers: &[i32], vote: impl Fn(i32) -> VoterPolicy) -> MetadataImage {
-        let mut image = MetadataImage::default();
-        for id in brokers {
-            image.apply(&MetadataRecord::RegisterBroker(RegisterBrokerRecord {
-                start_count: 1,
-                record_level: 0,
-                is_statically_cordoned: false,
-                other_log_dirs: 0,
-                replicas_max: 0,
-                broker_id: NodeId(id.abs()),
-                incarnation_id: Uuid::nil(),
-                broker_epoch: BrokerEpoch(7),
-                endpoints: Vec::new(),
-                features: Vec::new(),
-                rack: None,
-                fenced: *id < 0,
-                in_controlled_shutdown: false,
-                log_dirs: Vec::new(),
-                voter_policy: vote(id.abs()),
-                generation: None,
-            }));
-        }
-        image
-    }
-
-    fn voters(now: &[i32], brokers: &[i32]) -> Vec<i32> {
-        voters_where(now, brokers, &[], &[])
-    }
-
-    fn voters_where(now: &[i32], brokers: &[i32], added: &[i32], removed: &[i32]) -> Vec<i32> {
-        let now: Vec<NodeId> = now.iter().copied().map(NodeId).collect();
-        let image = image_where(brokers, |id| match () {
-            () if added.contains(&id) => VoterPolicy::Always,
-            () if removed.contains(&id) => VoterPolicy::Never,
-            () => VoterPolicy::AsNeeded,
-        });
-        let (voters, learners) = plan_voters(&now, &image);
-        assert_eq!(voters.len() + learners.len(), brokers.len());
-        voters.into_iter().map(|node| node.0).collect()
-    }
-
-    #[test]
-    fn voters_grow_with_the_cluster_and_are_an_odd_number() {
-        assert_eq!(voters(&[1], &[1]), [1]);
-        assert_eq!(voters(&[1], &[1, 2]), [1]);
-        assert_eq!(voters(&[1], &[1, 2, 3]), [1, 2, 3]);
-        assert_eq!(voters(&[2, 3, 4], &[1, 2, 3, 4]), [2, 3, 4]);
-        assert_eq!(voters(&[1, 2, 3], &[1, 2, 3, 4, 5, 6]), [1, 2, 3, 4, 5]);
-        assert_eq!(voters(&[1, 2], &[1, 2]), [1, 2]);
-    }
-
-    #[test]
-    fn a_fenced_voter_is_replaced_only_if_there_is_another_broker() {
-        assert_eq!(voters(&[1, 2, 3], &[-1, 2, 3]), [1, 2, 3]);
-        assert_eq!(voters(&[1, 2, 3], &[-1, 2, 3, 4]), [2, 3, 4]);
-        assert_eq!(voters(&[1, 2, 3], &[1, 2]), [1, 2]);
-        assert_eq!(voters(&[1], &[1, -2, -3]), [1]);
-    }
-
-    #[test]
-    fn a_removed_voter_does_not_vote_unless_nobody_else_could() {
-        assert_eq!(voters_where(&[1, 2, 3], &[1, 2, 3], &[], &[3]), [1, 2]);
-        assert_eq!(voters_where(&[1, 2], &[1, 2, 3], &[], &[3]), [1, 2]);
-        assert_eq!(voters_where(&[1, 2], &[1, 2, 3, 4], &[], &[3]), [1, 2, 4]);
-        assert_eq!(voters_where(&[1, 2], &[1, 2, 3], &[3], &[]), [1, 2, 3]);
-        assert_eq!(voters_where(&[1], &[1, 2, 3], &[], &[2, 3]), [1]);
-        assert_eq!(voters_where(&[1], &[1], &[], &[1]), [1]);
-        assert!(voters_where(&[1, 2], &[], &[], &[]).is_empty());
-    }
-
-    #[test]
-    fn an_added_voter_replaces_none_and_may_make_the_number_even() {
-        assert_eq!(voters_where(&[1], &[1, 2], &[2], &[]), [1, 2]);
-        let four = [1, 2, 3, 4];
-        assert_eq!(voters_where(&[1, 2, 3], &four, &[4], &[]), four);
-        assert_eq!(voters_where(&four, &four, &[4], &[]), four);
-        let six = [1, 2, 3, 4, 5, 6];
-        assert_eq!(voters_where(&six[..5], &six, &[6], &[]), six);
-        assert_eq!(voters_where(&six, &six, &[6], &[]), six);
-        assert_eq!(
-            voters_where(&[1, 2, 3], &[1, 2, 3, -4], &[4], &[]),
-            [1, 2, 3]
-        );
-        assert_eq!(
-            voters_where(&four, &[1, 2, 3, -4, 5], &[4], &[]),
-            [1, 2, 3, 4, 5]
-        );
-    }
+    use crate::metadata_runner::voters::tests::image;
 
     #[test]
     fn a_silent_broker_is_fenced_and_unfenced_when_it_is_back() {

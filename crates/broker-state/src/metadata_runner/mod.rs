@@ -3,7 +3,7 @@
 //! - [`handle`], [`recovery_requests`]: how the rest of the node changes the metadata;
 //! - [`admin_wait`]: how admin requests wait for a controller;
 //! - [`controller_service`]: how other brokers do;
-//! - [`controller`]: the controller: fencing of brokers, and members of the metadata quorum;
+//! - [`controller`]: the controller: fencing of brokers, and members of the metadata quorum; [`voters`]: which of them vote;
 //! - [`balancer`], [`load_report`]: moves of replicas and leaders by the load of brokers;
 //! - [`growth_controller`]: doubling the partitions of topics;
 //! - [`quorum`]: state of the metadata quorum, as its leader sees it;
@@ -31,9 +31,10 @@ mod recovery_requests;
 mod snapshot_tests;
 mod snapshotter;
 mod stored_snapshots;
+mod voters;
 
 pub use balancer::Balancer;
-pub use controller::{Controller, plan_voters};
+pub use controller::Controller;
 pub use controller_service::ControllerService;
 pub(crate) use controller_service::{ControllerRequest, ask_peer, encode_request};
 pub use growth_controller::GrowthController;
@@ -44,6 +45,7 @@ pub use publisher::{MetadataPublisher, ReplicaPlanner};
 pub use quorum::{QuorumReplicaState, QuorumState, QuorumTracker};
 pub use reassignment_tracker::ReassignmentTracker;
 pub use snapshotter::Snapshotter;
+pub use voters::plan_voters;
 
 /// The metadata's Raft group; those of partitions have higher ids.
 pub const METADATA_GROUP_ID: u64 = 0;

@@ -157,6 +157,8 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
             Some((partition.group_id, **partition.forced_leader.as_ref()?))
         });
         self.peers.set_forced_leaders(forced.collect());
+        let fenced = next.brokers().filter(|it| it.fenced).map(|it| it.id);
+        self.peers.set_fenced(fenced.collect());
         self.discovery.update(&next);
         self.metadata_cache.publish(Arc::clone(&next), end);
         self.planner.follow(&next).await;

@@ -295,7 +295,8 @@ impl ClusterState<'_> {
                 let initial = &partition.initial_members;
                 let present = initial.iter().filter(|it| self.has(**it)).count();
                 present * 2 > initial.len()
-                    && partition.members().eq(initial.iter().copied())
+                    && partition.target_voters() == *initial
+                    && !partition.is_being_reassigned()
                     && survivors.all.iter().all(|it| it.log.term.0 == 0)
             }
         };

@@ -52,7 +52,7 @@ pub struct PartitionRegistration {
     pub directories: Vec<Uuid>,
     /// The Raft group id; never reused for another partition.
     pub group_id: u64,
-    /// The replicas at creation, each with its log directory: only these may bootstrap the Raft
+    /// The replicas and the witness at creation, each with its log directory: only these may bootstrap the Raft
     /// group.
     pub initial_members: Vec<(NodeId, Uuid)>,
     /// Replicas that are being added: their logs start empty and are copied from the leader.

@@ -53,7 +53,7 @@ impl CreatePartitions {
     ) -> (Vec<MetadataRecord>, Vec<CreatePartitionsOutcome>) {
         let limits = self.defaults.limits;
         let too_many = self.requested_partitions(image) > limits.partitions_per_request_max;
-        let mut plan = PartitionPlan::new(image, limits);
+        let mut plan = PartitionPlan::new(image, &self.defaults);
         let mut policies = TopicPolicies::new(image, &self.defaults);
         let mut repeated = Occurrences::of(self.topics.iter().map(|topic| topic.name.as_str()));
         let mut outcomes = Vec::new();
@@ -141,7 +141,7 @@ fn grow(
     keep_placements(image, &topic.name)
         .into_iter()
         .for_each(|it| plan.write(it));
-    plan.add(topic.id, first, assignments, grows);
+    plan.add(topic.id, first, assignments, grows, true);
     Ok(())
 }
 

@@ -11,6 +11,8 @@ pub struct CreationDefaults {
     /// `default.replication.factor`, if it is set; otherwise the factor is the number of brokers, at most 3,
     /// and grows as brokers join.
     pub replication_factor: Option<i16>,
+    /// `ottla.witness.enable`.
+    pub places_witnesses: bool,
     /// Defaults of topic configs.
     pub configs: TopicConfigDefaults,
     /// Defaults and bounds of group configs.
@@ -43,6 +45,7 @@ impl Default for CreationDefaults {
         Self {
             partitions: 1,
             replication_factor: None,
+            places_witnesses: false,
             configs: TopicConfigDefaults::default(),
             groups: GroupConfigDefaults::default(),
             broker_setting_status: |_, _| BrokerSettingStatus::Unknown,

@@ -6,7 +6,8 @@ use ottla_protocol::error::ErrorCode;
 use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::types::{NodeId, TopicId};
 
-use super::{MetadataError, TopicLimits};
+use super::witnesses::WitnessPlacer;
+use super::{CreationDefaults, MetadataError, TopicLimits};
 use crate::acl::ResourceType;
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::placement::{PartitionAssignment, ReplicaPlacer, directory_for};
@@ -18,6 +19,8 @@ use crate::topic_name::is_internal;
 pub(super) struct PartitionPlan<'a> {
     image: &'a MetadataImage,
     placement: ReplicaPlacer<'a>,
+    /// `None` if partitions get no witnesses.
+    witnesses: Option<WitnessPlacer<'a>>,
     limits: TopicLimits,
     next_group_id: u64,
     total: usize,
@@ -29,11 +32,12 @@ pub(super) struct PartitionPlan<'a> {
 }
 
 impl<'a> PartitionPlan<'a> {
-    pub(super) fn new(image: &'a MetadataImage, limits: TopicLimits) -> Self {
+    pub(super) fn new(image: &'a MetadataImage, defaults: &CreationDefaults) -> Self {
         Self {
             image,
             placement: ReplicaPlacer::new(image),
-            limits,
+            witnesses: defaults.places_witnesses.then(|| WitnessPlacer::new(image)),
+            limits: defaults.limits,
             next_group_id: image.next_group_id(),
             total: image.partition_count(),
             existing_replicas: None,
@@ -155,32 +159,38 @@ impl<'a> PartitionPlan<'a> {
         self.records.push(record);
     }
 
-    /// Adds new partitions, from number `first` on.
+    /// Adds new partitions, from number `first` on. Those that do not begin empty are founded by one replica, and get their
+    /// witnesses later.
     pub(super) fn add(
         &mut self,
         topic_id: TopicId,
         first: i32,
         assignments: Vec<PartitionAssignment>,
         grows: bool,
+        begin_empty: bool,
     ) {
         self.total = self.total.saturating_add(assignments.len());
         for (assignment, partition) in assignments.into_iter().zip(first..) {
             for id in &assignment.replicas {
                 *self.added_replicas.entry(*id).or_default() += 1;
             }
+            let mut state = PartitionRegistration {
+                auto_replication_factor: grows,
+                is_placed_automatically: assignment.is_automatic,
+                ..PartitionRegistration::new(
+                    assignment.replicas,
+                    assignment.directories,
+                    self.next_group_id,
+                )
+            };
+            if let Some(witnesses) = self.witnesses.as_mut().filter(|_| begin_empty) {
+                witnesses.add_founder(&mut state);
+            }
             self.records
                 .push(MetadataRecord::Partition(PartitionRecord {
                     partition,
                     topic_id,
-                    state: PartitionRegistration {
-                        auto_replication_factor: grows,
-                        is_placed_automatically: assignment.is_automatic,
-                        ..PartitionRegistration::new(
-                            assignment.replicas,
-                            assignment.directories,
-                            self.next_group_id,
-                        )
-                    },
+                    state,
                 }));
             self.next_group_id += 1;
         }

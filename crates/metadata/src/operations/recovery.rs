@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::MetadataError;
-use super::replicas::{dismiss_witness, record};
+use super::replicas::record;
+use super::witnesses::has_place_for;
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
 use crate::placement::directory_for;
 use crate::record::{
@@ -173,7 +174,15 @@ fn place_empty_replica(partition: &mut PartitionRegistration, broker: &BrokerReg
         partition.adding.retain(|it| *it != replaced);
         partition.removing.retain(|it| *it != replaced);
         partition.possibly_empty.retain(|it| *it != replaced);
-        dismiss_witness(partition);
+        if partition
+            .witness()
+            .is_some_and(|it| !has_place_for(partition, it.broker))
+        {
+            partition
+                .witnesses
+                .iter_mut()
+                .for_each(|it| it.is_being_removed = true);
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use uuid::Uuid;
 use super::MetadataError;
 use super::brokers::check_epoch;
 use super::partition_plan::too_large;
+use super::witnesses::WitnessPlacer;
 use crate::image::{BalanceMove, LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicImage};
 use crate::placement::directory_for;
 use crate::record::{MetadataRecord, PartitionRecord};
@@ -87,6 +88,7 @@ impl AlterReassignments {
     ) -> (Vec<MetadataRecord>, Vec<Result<(), MetadataError>>) {
         let may_change_factor = self.allow_replication_factor_change;
         let mut records = Vec::new();
+        let mut witnesses = WitnessPlacer::new(image);
         let decided = self.partitions.into_iter().map(|request| {
             let (topic, partition) = find(image, &request)?;
             if self.balance_move.is_some()
@@ -109,7 +111,10 @@ impl AlterReassignments {
                 }
                 None => cancel(partition)?,
             };
-            dismiss_witness(&mut next);
+            // A move must not lower the number of failures that the partition tolerates.
+            if partition.target_voters().len() > 2 || !partition.witnesses.is_empty() {
+                witnesses.follow_move(&mut next);
+            }
             if next != *partition {
                 next.is_placed_automatically &= is_by_cluster;
                 next.last_move = self.balance_move.clone().map(Arc::new);
@@ -125,18 +130,6 @@ impl AlterReassignments {
             "the request is too large: split it into smaller ones",
         ));
         (Vec::new(), vec![too_large; outcomes.len()])
-    }
-}
-
-/// A witness goes with a reassignment that leaves no place for it. One that does not vote yet goes too: the reassignment
-/// would have to wait for it.
-pub(super) fn dismiss_witness(partition: &mut PartitionRegistration) {
-    let targets: Vec<NodeId> = partition.target_members().map(|(node, _)| node).collect();
-    let is_reassigned = partition.is_being_reassigned();
-    for witness in &mut partition.witnesses {
-        witness.is_being_removed |= targets.len() != 2
-            || targets.contains(&witness.broker)
-            || witness.is_new && is_reassigned;
     }
 }
 

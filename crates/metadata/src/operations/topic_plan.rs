@@ -39,7 +39,7 @@ pub(super) struct TopicPlan<'a> {
 
 impl<'a> TopicPlan<'a> {
     pub(super) fn new(image: &'a MetadataImage, defaults: &'a CreationDefaults) -> Self {
-        let partitions = PartitionPlan::new(image, defaults.limits);
+        let partitions = PartitionPlan::new(image, defaults);
         Self {
             image,
             defaults,
@@ -136,7 +136,9 @@ impl<'a> TopicPlan<'a> {
         self.ids.insert(id);
         let grows = topic.auto_replication_factor
             || topic.replication_factor == -1 && topic.assignments.is_empty();
-        self.write(&name, &created, assignments, grows);
+        self.write(&name, &created);
+        self.partitions
+            .add(id, 0, assignments, grows, clone.is_none());
         let shares_records = |it: &TopicOrigin| {
             self.replaced.is_none() || it.end_offsets.iter().any(|end| end.0 > 0)
         };
@@ -311,13 +313,7 @@ impl<'a> TopicPlan<'a> {
             .place_manually(0, by_number.into_values(), None)
     }
 
-    fn write(
-        &mut self,
-        name: &TopicName,
-        created: &CreatedTopicDescription,
-        assignments: Vec<PartitionAssignment>,
-        grows: bool,
-    ) {
+    fn write(&mut self, name: &TopicName, created: &CreatedTopicDescription) {
         let (name, topic_id) = (name.as_str(), created.id);
         self.partitions.write(MetadataRecord::Topic(TopicRecord {
             name: name.to_owned(),
@@ -331,7 +327,6 @@ impl<'a> TopicPlan<'a> {
                 value: Some(value.clone()),
             }));
         }
-        self.partitions.add(topic_id, 0, assignments, grows);
     }
 }
 

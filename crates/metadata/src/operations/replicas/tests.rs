@@ -48,10 +48,12 @@ fn complete(harness: &mut MetadataHarness, held_by: &[i32]) {
         let broker = image.broker(NodeId(*id)).unwrap();
         (NodeId(*id), broker.directories[0])
     });
+    let mut witness = partition(harness).target_voters();
+    witness.retain(|(node, _)| node.host() != *node);
     let report = CompleteReassignment {
         topic_id: image.topic("t").unwrap().id,
         partition: 0,
-        members: members.collect(),
+        members: members.chain(witness).collect(),
         leader_epoch: ottla_protocol::LeaderEpoch(0),
     };
     assert_eq!(

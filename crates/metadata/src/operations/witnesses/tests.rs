@@ -130,34 +130,71 @@ fn a_witness_stays_while_its_broker_is_down_unless_it_never_voted() {
     assert_ne!(partitions(&harness)[0].witness().unwrap().broker, first);
 }
 
-#[test]
-fn a_witness_is_kept_until_a_replica_on_its_broker_votes() {
-    let (mut harness, partition) = settled(3);
-    let (stays, goes, third) = (
-        partition.replicas[0],
-        partition.replicas[1],
-        partition.witnesses[0].broker,
-    );
+fn reassign(harness: &mut MetadataHarness, replicas: Option<Vec<NodeId>>) -> PartitionRegistration {
     harness.execute(MetadataInput::AlterReassignments(AlterReassignments {
         partitions: vec![TargetReplicas {
             topic: "t".into(),
             partition: 0,
-            replicas: Some(vec![stays, third]),
+            replicas,
         }],
-        allow_replication_factor_change: false,
+        allow_replication_factor_change: true,
         is_growth: false,
         balance_move: None,
     }));
-    let moving = partitions(&harness).remove(0);
-    assert!(moving.witness().is_none() && moving.directory(third.witness()).is_some());
-    assert!(!moving.is_placed_automatically);
+    partitions(harness).remove(0)
+}
+
+fn voters(partition: &PartitionRegistration) -> Vec<NodeId> {
+    Vec::from_iter(partition.target_voters().into_iter().map(|it| it.0))
+}
+
+#[test]
+fn a_move_and_its_cancellation_change_the_witness_with_the_replicas() {
+    let (mut harness, partition) = settled(3);
+    let [stays, goes] = partition.replicas[..].try_into().unwrap();
+    let third = partition.witnesses[0].broker;
+    let moving = reassign(&mut harness, Some(vec![stays, third]));
+    assert_eq!(voters(&moving), [stays, third, goes.witness()]);
+    assert!(moving.directory(third.witness()).is_some() && !moving.is_placed_automatically);
     assert_eq!(place(&mut harness), 0);
-    complete(&mut harness);
-    place(&mut harness);
-    assert_eq!(
-        partitions(&harness)[0].witnesses,
-        [new_witness(harness.state().broker(goes).unwrap(), 0)]
-    );
+    assert_eq!(voters(&reassign(&mut harness, None)), voters(&partition));
+
+    let mut harness = with_topic(3, 1, 3);
+    let moving = reassign(&mut harness, Some(vec![NodeId(1), NodeId(2)]));
+    assert_eq!(voters(&moving)[2], NodeId(3).witness());
+}
+
+#[test]
+fn a_move_does_not_wait_for_a_witness_whose_broker_is_fenced() {
+    let (mut harness, partition) = settled(3);
+    let [stays, goes] = partition.replicas[..].try_into().unwrap();
+    let third = partition.witnesses[0].broker;
+    reassign(&mut harness, Some(vec![stays, third]));
+    fence(&mut harness, goes);
+    assert_eq!(place(&mut harness), 1);
+    assert_eq!(voters(&partitions(&harness)[0]), [stays, third]);
+}
+
+#[test]
+fn a_new_partition_has_a_witness_among_its_founders_even_on_a_controller() {
+    let mut harness = cluster(2);
+    let mut controller = registration(3);
+    controller.is_statically_cordoned = true;
+    controller.endpoints.truncate(1);
+    harness.execute(MetadataInput::RegisterBroker(controller));
+    let defaults = CreationDefaults {
+        places_witnesses: true,
+        ..CreationDefaults::default()
+    };
+    let mut plan = crate::operations::topic_plan::TopicPlan::new(harness.state(), &defaults);
+    plan.create(&new_topic("t", 1, 2)).unwrap();
+    let records = plan.into_records(|_| true).unwrap();
+    let Some(MetadataRecord::Partition(created)) = records.last() else {
+        panic!("{records:?}");
+    };
+    assert_eq!(created.state.initial_members, created.state.target_voters());
+    assert_eq!(voters(&created.state)[2], NodeId(3).witness());
+    assert!(!created.state.is_changing_members());
 }
 
 #[test]
