@@ -7,6 +7,7 @@ use std::time::Duration;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::client_quotas::QuotaClient;
 use ottla_broker_state::context::{BrokerContext, RequestContext};
+use ottla_config::HTTP_LISTENER;
 use ottla_network::server::{
     ClientPeer, CompletedRequest, HandledRequest, HandlerReply, RequestHandler, ResponseAction,
     SignIn,
@@ -15,6 +16,7 @@ use ottla_platform::work::blocking;
 use ottla_protocol::api::ApiKey;
 use ottla_protocol::request::{Request, RequestHeader};
 use ottla_protocol::response::Response;
+use ottla_protocol::{ErrorCode, ErrorCodes};
 use tokio::time::Instant;
 
 use crate::audited_changes::AuditedChange;
@@ -22,6 +24,19 @@ use crate::handlers::{
     cluster, configs, groups, records, security, share, telemetry, topics, transactions,
 };
 use crate::observer::RequestObserver;
+
+/// The requests that a broker which is out of touch still answers.
+const LEADS_ELSEWHERE: [ApiKey; 3] = [
+    ApiKey::ApiVersions,
+    ApiKey::Metadata,
+    ApiKey::DescribeCluster,
+];
+/// The requests that a client sends to any broker, and repeats there until they succeed.
+const ASKED_OF_ANY_BROKER: [ApiKey; 3] = [
+    ApiKey::Metadata,
+    ApiKey::FindCoordinator,
+    ApiKey::InitProducerId,
+];
 
 /// Calls the handler of a request's API.
 pub struct Dispatch {
@@ -33,6 +48,23 @@ impl Dispatch {
     /// Serves requests with this broker's components.
     pub(crate) fn new(broker: Arc<BrokerContext>, observer: Arc<RequestObserver>) -> Self {
         Dispatch { broker, observer }
+    }
+
+    fn note_failure(&self, request: HandledRequest<'_>, response: &mut Response) {
+        let peer = request.peer;
+        if let Response::Produce(response) = response {
+            peer.failures.finish_produce(response);
+            return;
+        }
+        // The clients inside a broker would only come back.
+        if &*peer.listener == HTTP_LISTENER || self.broker.peers.has_controller() {
+            return;
+        }
+        if response.has_error(ErrorCode::NotController) && self.broker.peers.is_cut_off() {
+            peer.failures.send_elsewhere();
+        } else if ASKED_OF_ANY_BROKER.contains(&request.header.api.key) {
+            peer.failures.note_unhelpful_response();
+        }
     }
 }
 
@@ -62,6 +94,11 @@ impl RequestHandler for Dispatch {
             header,
         };
         if call.broker.was_unregistered() || self.is_standby(&peer.listener) {
+            return HandlerReply::Now(ResponseAction::CloseConnection);
+        }
+        // Its ACLs and users may be out of date. Its Metadata responses name only the other brokers.
+        if call.broker.peers.is_out_of_touch() && !LEADS_ELSEWHERE.contains(&header.api.key) {
+            peer.failures.send_elsewhere();
             return HandlerReply::Now(ResponseAction::CloseConnection);
         }
         // A client may ask for the versions before it has authenticated.
@@ -252,7 +289,14 @@ impl RequestHandler for Dispatch {
 
     fn on_response(&self, request: HandledRequest<'_>, response: &mut Response) -> Duration {
         let requests = &self.broker.metrics.requests;
-        response.for_each_error(|code| requests.error(request.header.api.key.code(), code));
+        let mut has_error = false;
+        response.for_each_error(|code| {
+            has_error = true;
+            requests.error(request.header.api.key.code(), code);
+        });
+        if has_error {
+            self.note_failure(request, response);
+        }
         let mut throttled = Duration::ZERO;
         if self.broker.has_tenants() {
             throttled = self.broker.count_response_for_tenant(request, response);

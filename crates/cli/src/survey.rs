@@ -10,12 +10,13 @@ use std::time::Duration;
 use clap::Args;
 use futures::future::join_all;
 use ottla_client::admin::{
-    ClusterDescription, ConfigEntry, ConfigResource, LogDirDescription, QuorumDescription,
-    QuorumMember,
+    ClusterDescription, ConfigEntry, ConfigResource, DescribedBroker, LogDirDescription,
+    QuorumDescription, QuorumMember,
 };
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
-use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_client::{Client, ClientConfig, ClientError, TopicPartition};
 use ottla_protocol::extensions::delay_report::DelayReport;
+use ottla_protocol::extensions::network_report::NetworkReport;
 use ottla_protocol::extensions::placement::PlacementReport;
 use ottla_protocol::extensions::recovery::RecoveryReport;
 use ottla_protocol::extensions::store_report::{BACKUP, StoreReport};
@@ -28,6 +29,9 @@ use crate::failure::CommandError;
 
 /// A voter counts as missing when the leader has not heard from it for this long.
 const VOTER_SILENCE_MAX_MS: i64 = 10_000;
+
+/// Most fenced brokers are not running, so they get little time to respond.
+const FENCED_WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]
 pub(crate) struct SurveyArgs {
@@ -70,6 +74,8 @@ pub(crate) struct ClusterSurvey {
     pub(crate) stores: BTreeMap<NodeId, StoreReport>,
     /// The delays that the brokers have measured.
     pub(crate) delays: BTreeMap<NodeId, DelayReport>,
+    /// Which connections between the brokers do not work.
+    pub(crate) networks: BTreeMap<NodeId, NetworkReport>,
     /// What the brokers know about copies, lost records and recoveries.
     pub(crate) recoveries: BTreeMap<NodeId, RecoveryReport>,
 }
@@ -93,6 +99,27 @@ impl SurveyArgs {
         let client = timeout(self.timeout, self.connect.client_of_quickest()).await;
         let client = client.map_err(|_| CommandError::Failed(self.silence()))??;
         let survey = self.take_from(&client).await?;
+        // A broker that is cut off knows less about the cluster than one that has a controller.
+        let knows_more = |it: &&DescribedBroker| {
+            let network = survey.networks.get(&it.broker.id);
+            survey.quorum.is_err() && network.is_some_and(|it| it.has_controller)
+        };
+        let is_cut_off = survey.networks.values().any(|it| !it.has_controller);
+        if let Some(other) = survey
+            .cluster
+            .brokers
+            .iter()
+            .find(knows_more)
+            .filter(|_| is_cut_off)
+        {
+            let config = ClientConfig {
+                bootstrap: vec![other.broker.address.clone()],
+                ..self.connect.settings()?
+            };
+            let client = Client::connect(config).await?;
+            let survey = self.take_from(&client).await?;
+            return Ok((client, survey));
+        }
         Ok((client, survey))
     }
 
@@ -118,6 +145,20 @@ impl SurveyArgs {
             Some((node, self.ask(admin.describe_delays(node)).await.ok()??))
         }));
         let delays = delays.await.into_iter().flatten().collect();
+        // A fenced broker may be running, but cut off from the others.
+        let fenced = cluster.brokers.iter().filter(|it| it.is_fenced);
+        let asked = responding.clone().map(|(&node, _)| (node, self.timeout));
+        let asked = asked.chain(fenced.map(|it| (it.broker.id, FENCED_WAIT_MAX)));
+        let networks = join_all(asked.map(|(node, wait)| async move {
+            Some((
+                node,
+                timeout(wait, admin.describe_network(node))
+                    .await
+                    .ok()?
+                    .ok()??,
+            ))
+        }));
+        let networks = networks.await.into_iter().flatten().collect();
         let recoveries = join_all(responding.map(|(&node, _)| async move {
             Some((node, self.ask(admin.describe_recovery(node)).await.ok()??))
         }));
@@ -136,6 +177,7 @@ impl SurveyArgs {
             log_dirs,
             stores,
             delays,
+            networks,
             recoveries,
             placement: placement.ok().flatten().unwrap_or_default(),
             reassigning: reassigning
@@ -278,6 +320,19 @@ impl ClusterSurvey {
         down.map(|it| it.broker.id).collect()
     }
 
+    /// The nodes that have responded, or that one of those hears.
+    pub(crate) fn running(&self) -> BTreeSet<NodeId> {
+        let responds =
+            |(_, it): &(&NodeId, &Result<_, _>)| !matches!(it, Err(Unanswered::Failed(_)));
+        let responding = self.log_dirs.iter().filter(responds).map(|(node, _)| node);
+        let heard = self.networks.values().flat_map(|it| &it.heard);
+        responding
+            .chain(self.networks.keys())
+            .chain(heard)
+            .copied()
+            .collect()
+    }
+
     /// The voters of the metadata that do not count toward its majority now.
     pub(crate) fn missing_voters(&self) -> BTreeSet<NodeId> {
         let Ok(quorum) = &self.quorum else {
@@ -321,7 +376,6 @@ impl ClusterSurvey {
 #[cfg(test)]
 pub(crate) mod testing {
     use ottla_client::Address;
-    use ottla_client::admin::DescribedBroker;
     use ottla_client::cluster::BrokerNode;
     use ottla_protocol::{LeaderEpoch, Offset, TopicId};
 
@@ -381,6 +435,7 @@ pub(crate) mod testing {
             placement: PlacementReport::default(),
             stores: BTreeMap::new(),
             delays: BTreeMap::new(),
+            networks: BTreeMap::new(),
             recoveries: BTreeMap::new(),
             cluster: ClusterDescription {
                 cluster_id: "c".to_owned(),

@@ -2,7 +2,8 @@
 //!
 //! When all slots are taken, a new connection gets the slot of one from the machine that has the most. So a client that
 //! opens many connections loses its own, and cannot shut out probes or other clients. Of that machine's connections, the
-//! oldest idle one is closed, or else the oldest one. No connection is closed for another before its minimum time is over.
+//! oldest idle one is closed, or else the oldest one. No connection is closed for another before its minimum time is over. A
+//! connection that reports progress counts as new.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -148,12 +149,18 @@ impl SlotsState {
         // Waiting until a new idle connection may be closed would delay every client that connects after it.
         let is_spare = |it: &Occupant| !it.is_busy && it.since + time_min <= now;
         let (number, occupant) =
-            all.min_by_key(|(_, it)| Reverse((counts[&it.machine], is_spare(it))))?;
+            all.min_by_key(|(_, it)| (Reverse((counts[&it.machine], is_spare(it))), it.since))?;
         Some((*number, occupant.since + time_min))
     }
 }
 
 impl ConnectionSlot {
+    pub(crate) fn note_progress(&self) {
+        if let Some(own) = self.slots.state.lock().occupants.get_mut(&self.number) {
+            own.since = Instant::now();
+        }
+    }
+
     /// Records whether the connection has a request in progress.
     pub(crate) fn set_busy(&self, is_busy: bool) {
         if let Some(own) = self.slots.state.lock().occupants.get_mut(&self.number) {

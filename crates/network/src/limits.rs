@@ -42,11 +42,14 @@ pub const DELAYED_SOCKETS_MAX: usize = 1000;
 /// How long an accept loop pauses after a failed accept (no file descriptors left).
 pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Connections that have not authenticated yet. Each can take 64 KiB for its handshake, so all together take 8 MiB.
-pub const UNAUTHENTICATED_MAX: usize = 128;
+/// The memory that a connection can take before it has authenticated. All of them get half as much as responses do, ...
+pub const UNAUTHENTICATED_BYTES: usize = 64 << 10;
+/// ... within these limits for their number.
+pub const UNAUTHENTICATED_MIN: usize = 256;
+pub const UNAUTHENTICATED_MAX: usize = 4096;
 
-/// How long such a connection keeps its place at least, when others wait for it: a few round trips around the world.
-pub const UNAUTHENTICATED_TIME_MIN: Duration = Duration::from_secs(1);
+/// How long such a connection may be silent when others wait for its place: a few round trips around the world.
+pub const UNAUTHENTICATED_SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// Memory for large requests before clients are authenticated, for all connections together.
 pub const UNAUTHENTICATED_REQUEST_BYTES_MAX: usize = 4 << 20;

@@ -7,6 +7,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_metadata::acl::{Operation, PatternType, ResourceType};
 use ottla_network::server::{ClientPeer, HandlerReply, ResponseAction};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::ErrorCodes;
 use ottla_protocol::api::ApiSpec;
 use ottla_protocol::request::{Request, RequestHeader};
 

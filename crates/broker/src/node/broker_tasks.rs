@@ -85,6 +85,15 @@ pub(super) async fn start(
         tenants.shutdown().await;
         Ok(())
     });
+    let mut reserve = JoinSet::new();
+    if broker.config.is_broker {
+        let broker = Arc::clone(&broker);
+        reserve.spawn(async move { broker.producer_ids.keep_reserve(&broker.metadata).await });
+    }
+    subsystems.started("reserve of producer IDs", async move {
+        reserve.shutdown().await;
+        Ok(())
+    });
     let marker_sender = TransactionMarkerSender::start(&broker);
     subsystems.started("transaction markers", marker_sender.stop().map(Ok));
     subsystems.started("scrubber", async move {

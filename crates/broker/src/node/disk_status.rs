@@ -27,6 +27,11 @@ pub(super) fn start(health: &Health, cluster: &ClusterComponents, subsystems: &m
                       names the directory";
         (condition == ReplicaCondition::Stalled).then(|| reason.to_owned())
     });
+    let peers = Arc::downgrade(&cluster.peers);
+    health.add_readiness_check(move || {
+        let reason = "the broker gets no metadata from the controller, although other brokers do; check the network";
+        peers.upgrade()?.is_out_of_touch().then(|| reason.to_owned())
+    });
     let mut task = JoinSet::new();
     task.spawn(report_offline_replicas(
         Arc::clone(&cluster.partitions),

@@ -124,7 +124,8 @@ fn hosted_partitions(broker: &BrokerContext) -> Vec<HostedPartition> {
             replicas,
         })
     };
-    let (voters, _) = plan_voters(&broker.peers.voters_of(METADATA_GROUP_ID), &image);
+    let voters = broker.peers.voters_of(METADATA_GROUP_ID);
+    let (voters, _) = plan_voters(&voters, &image, |it| is_fenced(&it));
     let mut all = Vec::from_iter(hosted(&METADATA_TOPIC.into(), 0, METADATA_GROUP_ID, voters));
     for topic in image.topics() {
         let partitions = topic.partitions.iter().enumerate();

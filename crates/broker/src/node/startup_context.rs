@@ -215,6 +215,7 @@ fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault
     Ok(CreationDefaults {
         partitions: config.topics.partitions,
         replication_factor: config.topics.replication_factor,
+        places_witnesses: config.places_witnesses,
         configs,
         groups: GroupConfigDefaults::new(&config.explicit_values()),
         broker_setting_status: ottla_config::classify_setting,

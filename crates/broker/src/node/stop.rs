@@ -5,8 +5,9 @@
 //! recovery.
 
 use std::io;
+use std::pin::pin;
+use std::sync::Arc;
 
-use futures::FutureExt;
 use futures::future::BoxFuture;
 use ottla_broker_state::limits::STOP_MAX;
 use tokio::time::timeout;
@@ -16,13 +17,31 @@ use super::start::Node;
 use super::storage::PEERS;
 
 impl Node {
-    /// Shuts the broker down cleanly, as far as that is possible within [`STOP_MAX`].
+    /// Shuts the broker down cleanly. It gives up if it neither transfers nor closes a partition within [`STOP_MAX`].
     ///
     /// # Errors
     /// The logs were not closed cleanly; the next startup recovers them.
     pub fn shutdown(self) -> BoxFuture<'static, io::Result<()>> {
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the shutdown timed out");
-        async move { timeout(STOP_MAX, self.stop()).await.map_err(timed_out)? }.boxed()
+        let peers = Arc::clone(&self.broker.peers);
+        let work_left = move || (peers.replica_count(), peers.leaderships_to_hand_over());
+        Box::pin(async move {
+            let mut before = work_left();
+            let mut stopping = pin!(self.stop());
+            loop {
+                if let Ok(stopped) = timeout(STOP_MAX, &mut stopping).await {
+                    return stopped;
+                }
+                let left = work_left();
+                if left >= before {
+                    return Err(io::Error::new(
+                        io::ErrorKind::TimedOut,
+                        "the shutdown timed out",
+                    ));
+                }
+                before = left;
+                tracing::info!(open_replicas = left.0, "The shutdown is still in progress");
+            }
+        })
     }
 
     async fn stop(mut self) -> io::Result<()> {
@@ -34,6 +53,7 @@ impl Node {
         } else {
             controlled_shutdown::transfer_leadership(&self.broker).await;
             self.broker.storage.recovery.advance_before_stop().await;
+            controlled_shutdown::leave_service(&self.broker).await;
         }
         // Waiting fetches get the records that are available.
         self.broker.fetches.purgatory.stop();

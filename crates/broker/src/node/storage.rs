@@ -387,6 +387,7 @@ fn start_peers(
         security: Arc::clone(&context.peer_security),
         timing: ClusterTiming {
             peer_timeout: context.config.peers.timeout,
+            session_timeout: context.config.peers.session_timeout,
             ..ClusterTiming::default()
         },
         clock: Arc::clone(&context.clock),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::{MEMORY_REPORT_TAG, MemoryShortage};
+use ottla_protocol::extensions::network_report::{NETWORK_REPORT_TAG, NetworkReport};
 use ottla_protocol::extensions::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
@@ -78,6 +79,15 @@ impl Admin<'_> {
     /// Asks a broker how slow the others and its own machine are. Returns `None` if it does not report that.
     pub async fn describe_delays(&self, node: NodeId) -> Result<Option<DelayReport>, ClientError> {
         let json = self.broker_report(node, DELAY_REPORT_TAG).await?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    /// Asks a broker which of its connections to the others do not work. Returns `None` if it does not report that.
+    pub async fn describe_network(
+        &self,
+        node: NodeId,
+    ) -> Result<Option<NetworkReport>, ClientError> {
+        let json = self.broker_report(node, NETWORK_REPORT_TAG).await?;
         Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 

@@ -11,10 +11,9 @@ use ottla_protocol::messages::create_topics_request::{
 };
 use ottla_protocol::messages::delete_topics_request::DeleteTopicState;
 use ottla_protocol::messages::{
-    BrokerId, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest,
-    CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, TopicName,
+    BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, TopicName,
 };
-use ottla_protocol::{ErrorCode, NodeId, TopicId};
+use ottla_protocol::{ErrorCode, ErrorCodes, NodeId, TopicId};
 
 use super::Admin;
 use crate::client::IfMissing;
@@ -69,14 +68,7 @@ impl Admin<'_> {
                 .with_timeout_ms(self.broker_timeout_ms())
                 .with_validate_only(validate_only)
         };
-        let codes = |response: &CreateTopicsResponse| {
-            response
-                .topics
-                .iter()
-                .map(|topic| topic.error_code)
-                .collect()
-        };
-        let response = self.on_controller(build, codes).await?;
+        let response = self.on_controller(build).await?;
         let outcome_of = |topic: &NewTopic| {
             let result = response
                 .topics
@@ -105,14 +97,7 @@ impl Admin<'_> {
         names: &[&str],
     ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
         let build = |version| deletion(names, version).with_timeout_ms(self.broker_timeout_ms());
-        let codes = |response: &DeleteTopicsResponse| {
-            response
-                .responses
-                .iter()
-                .map(|topic| topic.error_code)
-                .collect()
-        };
-        let response = self.on_controller(build, codes).await?;
+        let response = self.on_controller(build).await?;
         let outcome_of = |&topic: &&str| {
             let is_it = |name: &TopicName| *name.0 == *topic;
             let result = response
@@ -138,14 +123,7 @@ impl Admin<'_> {
                 .with_timeout_ms(self.broker_timeout_ms())
                 .with_validate_only(validate_only)
         };
-        let codes = |response: &CreatePartitionsResponse| {
-            response
-                .results
-                .iter()
-                .map(|topic| topic.error_code)
-                .collect()
-        };
-        let response = self.on_controller(build, codes).await?;
+        let response = self.on_controller(build).await?;
         let outcome_of = |topic: &NewPartitions| {
             let result = response
                 .results
@@ -162,30 +140,26 @@ impl Admin<'_> {
         Ok(topics.iter().map(outcome_of).collect())
     }
 
-    /// Sends a request to the controller, and retries with the next one if any of `codes` is `NOT_CONTROLLER`.
-    pub(super) async fn on_controller<R: Request>(
+    /// Sends a request to the controller, and retries with the next one after `NOT_CONTROLLER`.
+    pub(super) async fn on_controller<R: Request<Response: ErrorCodes>>(
         &self,
         build: impl Fn(i16) -> R,
-        codes: impl Fn(&R::Response) -> Vec<i16>,
     ) -> Result<R::Response, ClientError> {
-        let (build, codes) = (&build, &codes);
+        let build = &build;
         let attempt = |attempt| async move {
             if attempt > 0 {
                 // A failure here also shows in the request that follows.
                 let _ = self.client.refresh_metadata(&[], IfMissing::Fail).await;
             }
             let response = self.client.send_to_controller(build).await?;
-            match codes(&response)
-                .into_iter()
-                .find(|&code| code == ErrorCode::NotController.code())
-            {
-                Some(_) => Err(ClientError::rejected(
+            if response.has_error(ErrorCode::NotController) {
+                return Err(ClientError::rejected(
                     "the request",
                     ErrorCode::NotController,
                     None,
-                )),
-                None => Ok(response),
+                ));
             }
+            Ok(response)
         };
         self.client.retry(attempt).await
     }

@@ -10,8 +10,7 @@ use ottla_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use ottla_protocol::messages::{
-    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
-    DescribeUserScramCredentialsRequest,
+    AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
 };
 use ottla_security::sasl::{Nonce, ScramMechanism};
 use ottla_security::secret::Secret;
@@ -92,10 +91,7 @@ impl Admin<'_> {
                 continue;
             }
             let request = request(&group);
-            let codes = |response: &AlterUserScramCredentialsResponse| {
-                response.results.iter().map(|it| it.error_code).collect()
-            };
-            let response = self.on_controller(|_| request.clone(), codes).await?;
+            let response = self.on_controller(|_| request.clone()).await?;
             for alteration in group {
                 let subject = format!("user {}", alteration.user);
                 let mut results = response.results.iter();

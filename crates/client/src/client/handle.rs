@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_platform::seed::Random;
-use ottla_protocol::NodeId;
+use ottla_protocol::{ErrorCode, ErrorCodes, NodeId};
 use parking_lot::Mutex;
 
 use super::metadata::{IfMissing, ViewCache};
@@ -158,7 +158,7 @@ impl Client {
     }
 
     /// Sends a request once to the controller, or to any broker if the controller is unknown.
-    pub(crate) async fn send_to_controller<R: Request>(
+    pub(crate) async fn send_to_controller<R: Request<Response: ErrorCodes>>(
         &self,
         build: impl Fn(i16) -> R,
     ) -> Result<R::Response, ClientError> {
@@ -169,13 +169,14 @@ impl Client {
         }
     }
 
-    /// Sends a request once to the first broker that can be reached. A broker that does not support the request
-    /// counts as unreachable, because another may support it.
-    pub(crate) async fn send_to_any_node<R: Request>(
+    /// Sends a request once to the first broker that can be reached. A broker that does not support the request, or
+    /// is cut off from the controller, counts as unreachable.
+    pub(crate) async fn send_to_any_node<R: Request<Response: ErrorCodes>>(
         &self,
         build: impl Fn(i16) -> R,
     ) -> Result<R::Response, ClientError> {
-        self.send_to_any_node_until(build, |_| true).await
+        let is_final = |it: &R::Response| !it.has_error(ErrorCode::NotController);
+        self.send_to_any_node_until(build, is_final).await
     }
 
     /// The same, but continues with the other brokers while the response is not final. If none is, returns the last.

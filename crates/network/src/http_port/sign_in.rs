@@ -212,6 +212,7 @@ pub fn http_peer(address: SocketAddr, principal: Principal) -> ClientPeer {
         software: Default::default(),
         tenant: Default::default(),
         used_topics: Default::default(),
+        failures: Default::default(),
     }
 }
 

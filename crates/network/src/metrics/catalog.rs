@@ -118,7 +118,7 @@ const REQUESTS: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_connections_unauthenticated",
-        "Connections that have not yet authenticated (limit 128). At the limit, the oldest one is closed.",
+        "Connections that have not yet authenticated (limit 256 to 4,096, by the memory budget). At the limit, a silent one is closed.",
     ),
     counter(
         "ottla_authentication_failures_total",

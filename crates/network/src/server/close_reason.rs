@@ -34,6 +34,8 @@ pub(super) enum CloseReason {
     SessionEnded,
     /// A topic that the client has used has more partitions: closing the connection makes the client request metadata.
     TopicGrew,
+    /// This broker has no controller: closing the connection makes the client ask another one.
+    SentElsewhere,
 }
 
 impl CloseReason {
@@ -83,6 +85,9 @@ impl CloseReason {
             }
             CloseReason::TopicGrew => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client learns of the new partitions of a topic")
+            }
+            CloseReason::SentElsewhere => {
+                tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client asks a broker that has a controller")
             }
             CloseReason::Shutdown => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection: the broker is shutting down")

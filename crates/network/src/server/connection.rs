@@ -243,6 +243,9 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         if self.peer.used_topics.is_outdated() {
             self.ending.get_or_insert(CloseReason::TopicGrew);
         }
+        if self.peer.failures.is_dead_end() {
+            self.ending.get_or_insert(CloseReason::SentElsewhere);
+        }
         if self.has_nothing_outstanding() {
             if let Some(end) = self.ending.take() {
                 return Err(end);
@@ -449,6 +452,9 @@ impl<S: RequestStream> ClientConnectionTask<S> {
             }
             ResponseAction::SendEncoded(frame) => response_bytes = self.queue(frame, permit),
             ResponseAction::SendNothing => {}
+            ResponseAction::CloseConnection if self.peer.failures.is_dead_end() => {
+                self.close_after_sending(CloseReason::SentElsewhere);
+            }
             ResponseAction::CloseConnection => self.close_after_sending(CloseReason::ProduceFailed),
         }
         let (requests, time) = (&self.network.metrics.requests, started.elapsed());

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use futures::future::Aborted;
+use futures::future::{Abortable, Aborted};
 use ottla_config::HTTP_LISTENER;
-use ottla_platform::net::Socket;
+use ottla_platform::net::{Socket, peek};
 use ottla_security::distinguished_name::{CertificateError, CertificateSubject};
 use ottla_security::name_mapping::{MappingError, NameMapping};
 use ottla_security::principal::Principal;
@@ -23,6 +23,7 @@ use super::sasl::{ListenerSasl, SessionCredential};
 use super::sasl_greeting::{SaslError, authenticate};
 use super::sasl_session::SaslSession;
 use super::unauthenticated::{UnauthenticatedConnections, UnauthenticatedSlot};
+use crate::connection_slots::ConnectionSlot;
 use crate::metrics::AuthenticationFailure;
 
 const CERTIFICATE: &str = "TLS";
@@ -78,7 +79,7 @@ pub(super) enum GreetingError {
     #[error("the client did not authenticate within ottla.authentication.timeout.ms")]
     TimedOut,
     /// The slot is needed for another client.
-    #[error("too many connections are authenticating at once, and this connection was the oldest")]
+    #[error("too many connections are authenticating at once, and this connection was silent")]
     Displaced,
 }
 
@@ -129,10 +130,11 @@ impl ListenerSecurity {
     pub(super) async fn slot(
         &self,
         unauthenticated: &UnauthenticatedConnections,
+        address: SocketAddr,
     ) -> Option<UnauthenticatedSlot> {
         match (&self.tls, &self.sasl) {
             (None, None) => None,
-            _ => Some(unauthenticated.enter().await),
+            _ => Some(unauthenticated.enter(address.ip()).await),
         }
     }
 
@@ -144,10 +146,10 @@ impl ListenerSecurity {
         peer: &mut ClientPeer,
         context: GreetingContext<'_>,
     ) -> Result<Greeted, GreetingError> {
-        let Some(slot) = slot else {
+        let Some(UnauthenticatedSlot { slot, registration }) = slot else {
             return Ok(MaybeTlsStream::Plain(socket).into());
         };
-        let greeting = slot.run(self.begin(socket, peer, context));
+        let greeting = Abortable::new(self.begin(socket, &slot, peer, context), registration);
         match timeout(self.authentication_timeout, greeting).await {
             Ok(Ok(greeted)) => greeted,
             Ok(Err(Aborted)) => Err(GreetingError::Displaced),
@@ -157,10 +159,14 @@ impl ListenerSecurity {
 
     async fn begin(
         &self,
-        socket: Socket,
+        mut socket: Socket,
+        slot: &ConnectionSlot,
         peer: &mut ClientPeer,
         context: GreetingContext<'_>,
     ) -> Result<Greeted, GreetingError> {
+        // The handshake reports an error.
+        let _ = peek(&mut socket).await;
+        slot.note_progress();
         let mut stream = match &self.tls {
             None => MaybeTlsStream::Plain(socket),
             Some(tls) => {
@@ -180,7 +186,7 @@ impl ListenerSecurity {
             });
         };
         let delay = self.failed_authentication_delay;
-        let authenticated = authenticate(&mut stream, sasl, peer, context, delay).await?;
+        let authenticated = authenticate(&mut stream, sasl, slot, peer, context, delay).await?;
         peer.principal = authenticated.principal.clone();
         let has_token = matches!(
             authenticated.credential,

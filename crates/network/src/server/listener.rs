@@ -64,9 +64,9 @@ impl SocketServer {
         Arc::new(SocketServer {
             service,
             memory: RequestMemory::new(limits.queued_request_bytes_max),
+            unauthenticated: UnauthenticatedConnections::new(response_memory.limit_bytes() / 2),
             response_memory,
             admission: Arc::new(ConnectionQuotas::new(&limits)),
-            unauthenticated: UnauthenticatedConnections::default(),
             unauthenticated_memory: RequestMemory::new(UNAUTHENTICATED_REQUEST_BYTES_MAX),
             accepted: AtomicU64::new(0),
             relayed_places: Semaphore::new(RELAYED_CONNECTIONS_MAX),
@@ -199,8 +199,9 @@ async fn accept(
             software: Default::default(),
             tenant: Default::default(),
             used_topics: Default::default(),
+            failures: Default::default(),
         };
-        let slot = security.slot(&network.unauthenticated).await;
+        let slot = security.slot(&network.unauthenticated, address).await;
         let greeting = (Arc::clone(&security), slot);
         tokio::spawn(serve(
             Arc::clone(&network),

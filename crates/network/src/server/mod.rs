@@ -13,6 +13,7 @@
 //! - [`relayed`]: connections that a broker opens for a user of its HTTP port;
 //! - [`frames`], [`send_queue`], [`memory`]: reading, writing and backpressure of a connection;
 //! - [`connection_quotas`], [`connection_registry`]: connection quotas, and the open connections;
+//! - [`recent_failures`]: what a connection's earlier errors mean for its next responses;
 //! - [`used_topics`]: which connections are closed when a topic grows;
 //! - [`close_reason`]: why connections are closed, and how that is logged.
 
@@ -29,6 +30,7 @@ mod handler_reply;
 mod listener;
 mod memory;
 mod password_check;
+mod recent_failures;
 mod relayed;
 mod request_handler;
 mod sasl;
@@ -49,6 +51,7 @@ pub use handler_reply::{HandlerReply, ResponseAction};
 pub use listener::{Acceptor, SocketServer};
 pub use memory::RequestMemory;
 pub(crate) use password_check::{PasswordTurn, StoredPassword};
+pub use recent_failures::{ProducedPartition, RecentFailures};
 pub use relayed::introduce;
 pub use request_handler::{ClientPeer, CompletedRequest, HandledRequest, RequestHandler, SignIn};
 pub(crate) use sasl::SHOWN_CHARACTERS_MAX;

@@ -133,6 +133,7 @@ pub struct ClientPeer {
     pub software: super::ClientSoftware,
     pub tenant: super::MembershipSlot,
     pub used_topics: super::UsedTopics,
+    pub failures: super::RecentFailures,
 }
 
 /// Whether a request can be pipelined: handled while others of its connection are still in flight. That applies to

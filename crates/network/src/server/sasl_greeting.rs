@@ -26,6 +26,7 @@ use super::request_handler::{ClientPeer, RequestHandler};
 use super::sasl::{
     Authenticated, ListenerSasl, Rejected, SHOWN_CHARACTERS_MAX, SaslExchange, TokenResponse,
 };
+use crate::connection_slots::ConnectionSlot;
 use crate::limits::UNAUTHENTICATED_REQUEST_BYTES_FREE;
 
 /// Why a client is not authenticated with SASL.
@@ -59,6 +60,7 @@ pub(super) enum SaslError {
 pub(super) async fn authenticate(
     stream: &mut ClientStream,
     sasl: &ListenerSasl,
+    slot: &ConnectionSlot,
     peer: &ClientPeer,
     context: GreetingContext<'_>,
     failed_authentication_delay: Duration,
@@ -75,6 +77,7 @@ pub(super) async fn authenticate(
         expected: Expected::VersionsOrHandshake,
     };
     loop {
+        slot.note_progress();
         match greeting.next().await {
             Ok(Some(authenticated)) => return Ok(authenticated),
             Ok(None) => {}

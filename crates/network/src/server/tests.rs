@@ -115,7 +115,7 @@ impl NetworkHarness {
         let network = SocketServer::new(
             service,
             limits,
-            MemoryBudget::default().responses,
+            MemoryBudget::new(128 << 20).responses,
             Arc::new(Metrics::new()),
         );
         let listener = Listener::bind("127.0.0.1", 0).await.unwrap();

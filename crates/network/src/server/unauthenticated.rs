@@ -1,38 +1,42 @@
 //! The connections that have not authenticated themselves yet. Whoever reaches the port can open them, so their number is
-//! limited: when all slots are taken, the oldest connection is closed, once it has had time for a handshake.
+//! limited. When all slots are taken, a connection is closed only if it has been silent for a while, and first one from the
+//! address that has the most. Logins that make progress keep their slots, and new connections wait for them.
 
-use std::future::Future;
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use futures::future::{AbortRegistration, Abortable, Aborted};
+use futures::future::AbortRegistration;
 
 use crate::connection_slots::{ConnectionSlot, ConnectionSlots, SlotLimits};
-use crate::limits::{UNAUTHENTICATED_MAX, UNAUTHENTICATED_TIME_MIN};
+use crate::limits::{
+    UNAUTHENTICATED_BYTES, UNAUTHENTICATED_MAX, UNAUTHENTICATED_MIN, UNAUTHENTICATED_SILENCE_MAX,
+};
 
 /// The slots for connections that have not authenticated themselves yet.
 pub(super) struct UnauthenticatedConnections(Arc<ConnectionSlots>);
 
 /// The slot of one such connection.
 pub(super) struct UnauthenticatedSlot {
-    slot: ConnectionSlot,
-    registration: AbortRegistration,
+    pub(super) slot: ConnectionSlot,
+    /// Aborts its greeting when another connection needs the slot.
+    pub(super) registration: AbortRegistration,
 }
 
-impl Default for UnauthenticatedConnections {
-    fn default() -> UnauthenticatedConnections {
+impl UnauthenticatedConnections {
+    /// With as many slots as fit into this much memory.
+    pub(super) fn new(memory_bytes: usize) -> UnauthenticatedConnections {
+        let slots = memory_bytes / UNAUTHENTICATED_BYTES;
         UnauthenticatedConnections(ConnectionSlots::new(SlotLimits {
-            slots_max: UNAUTHENTICATED_MAX,
-            time_min: UNAUTHENTICATED_TIME_MIN,
+            slots_max: slots.clamp(UNAUTHENTICATED_MIN, UNAUTHENTICATED_MAX),
+            time_min: UNAUTHENTICATED_SILENCE_MAX,
             // A connection holds the memory of its handshake until its task has ended.
             counts_closing: true,
         }))
     }
-}
 
-impl UnauthenticatedConnections {
-    /// Takes a slot. If there is none, the oldest connection of any address is closed when its time is over.
-    pub(super) async fn enter(&self) -> UnauthenticatedSlot {
-        let (slot, registration) = self.0.enter(None).await;
+    /// Waits for a slot.
+    pub(super) async fn enter(&self, address: IpAddr) -> UnauthenticatedSlot {
+        let (slot, registration) = self.0.enter(Some(address)).await;
         UnauthenticatedSlot { slot, registration }
     }
 
@@ -47,40 +51,32 @@ impl UnauthenticatedConnections {
     }
 }
 
-impl UnauthenticatedSlot {
-    /// Runs the greeting of this slot's connection, until another one needs the slot.
-    pub(super) async fn run<F: Future>(self, greeting: F) -> Result<F::Output, Aborted> {
-        let _slot = self.slot;
-        Abortable::new(greeting, self.registration).await
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::future::{pending, ready};
-
     use futures::FutureExt;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_oldest_connection_makes_room_after_its_time() {
-        let connections = UnauthenticatedConnections::default();
-        let mut greetings = Vec::new();
-        for _ in 0..UNAUTHENTICATED_MAX {
-            let slot = connections.enter().await;
-            greetings.push(Box::pin(slot.run(pending::<()>())));
+    async fn only_a_connection_that_has_been_silent_makes_room() {
+        let connections = UnauthenticatedConnections::new(0);
+        let enter = || connections.enter([10, 0, 0, 1].into());
+        let mut held = Vec::new();
+        for _ in 0..UNAUTHENTICATED_MIN {
+            held.push(enter().await);
         }
-        assert!(connections.enter().now_or_never().is_none());
-        tokio::time::advance(UNAUTHENTICATED_TIME_MIN).await;
-        let slot = connections.enter().now_or_never().expect("a slot");
-        assert_eq!((&mut greetings[0]).now_or_never(), Some(Err(Aborted)));
-        assert!((&mut greetings[1]).now_or_never().is_none());
-        assert_eq!(slot.run(ready(7)).await, Ok(7));
-        // A slot that is given back can be taken at once.
-        drop(greetings.remove(1));
-        assert!(connections.enter().now_or_never().is_some());
-        drop(greetings);
+        for _ in 0..3 {
+            tokio::time::advance(UNAUTHENTICATED_SILENCE_MAX / 2).await;
+            held.iter().for_each(|it| it.slot.note_progress());
+            assert!(enter().now_or_never().is_none());
+        }
+        let silent = held.remove(7);
+        tokio::time::advance(UNAUTHENTICATED_SILENCE_MAX).await;
+        held.iter().for_each(|it| it.slot.note_progress());
+        assert!(enter().now_or_never().is_some());
+        assert!(silent.registration.handle().is_aborted());
+        assert!(held.iter().all(|it| !it.registration.handle().is_aborted()));
+        drop((held, silent));
         assert_eq!(connections.count(), 0);
     }
 }

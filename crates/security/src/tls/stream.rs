@@ -23,6 +23,17 @@ impl<S> MaybeTlsStream<S> {
         }
     }
 
+    /// Ends the use of TLS. The peer must not have sent anything that has not been read.
+    pub fn into_socket(self) -> S {
+        match self {
+            MaybeTlsStream::Plain(socket) => socket,
+            MaybeTlsStream::Tls(stream) => match *stream {
+                TlsStream::Client(stream) => stream.into_inner().0,
+                TlsStream::Server(stream) => stream.into_inner().0,
+            },
+        }
+    }
+
     /// The socket, unless decrypted bytes are waiting to be read.
     pub fn unless_buffered(&mut self) -> Option<&mut S> {
         match self {

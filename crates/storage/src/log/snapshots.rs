@@ -56,9 +56,7 @@ impl Log {
 impl LogInner {
     /// Segments that have their files and begin at or before the limits.
     fn snapshot_candidates(&self, index: LogIndex, offset: Offset) -> Vec<Segment> {
-        let first_without_files = self.writes.rolls.front();
-        let first_without_files =
-            first_without_files.map_or(LogIndex::MAX, |roll| roll.header.first_index);
+        let first_without_files = self.writes.first_without_files();
         let begins = |segment: &&Segment| {
             let head = &segment.header;
             head.first_index <= index.next()

@@ -174,9 +174,13 @@ impl WriteProgress {
     /// Whether the segment that ends at this index is durable, and the writer has finished closing it. Its frames can be
     /// durable before that.
     pub(crate) fn is_segment_complete(&self, next_index: LogIndex) -> bool {
+        self.stage_below(next_index) == Stage::Durable && next_index < self.first_without_files()
+    }
+
+    /// Where the first segment begins whose files are not complete, because its roll is queued or is being written.
+    pub(crate) fn first_without_files(&self) -> LogIndex {
         let queued = self.rolls.front().map(|roll| roll.header.first_index);
-        self.stage_below(next_index) == Stage::Durable
-            && self.rolling_at.or(queued).is_none_or(|it| next_index < it)
+        self.rolling_at.or(queued).unwrap_or(LogIndex::MAX)
     }
 
     /// Frames below this index survive a power cut after the next flush round.

@@ -32,10 +32,17 @@ pub(super) fn brokers(
     image: &MetadataImage,
     fenced: bool,
 ) -> Vec<BrokerEndpointView> {
-    let brokers = image.brokers().filter(|broker| fenced || !broker.fenced);
+    let brokers = image
+        .brokers()
+        .filter(|it| fenced || is_in_service(call, it));
     brokers
         .filter_map(|broker| broker_view(call, broker))
         .collect()
+}
+
+/// Whether clients are to use a broker. One that is out of touch does not learn that it is fenced.
+fn is_in_service(call: RequestContext<'_>, broker: &BrokerRegistration) -> bool {
+    !(broker.fenced || broker.id == call.broker.node_id && call.broker.peers.is_out_of_touch())
 }
 
 fn broker_view(
@@ -48,14 +55,22 @@ fn broker_view(
         host: StrBytes::from_string(endpoint.host.clone()),
         port: i32::from(endpoint.port),
         rack: broker.rack.clone().map(StrBytes::from_string),
-        is_fenced: broker.fenced,
+        is_fenced: !is_in_service(call, broker),
     })
 }
 
-/// The controller that clients see. Any broker handles requests for it, so it is this one if possible.
+/// The controller that clients see. Any broker handles requests for it, so it is this one if possible. If this one is cut off
+/// from most of the others, each connection is sent to another of those.
 pub(super) fn controller(call: RequestContext<'_>, brokers: &[BrokerEndpointView]) -> BrokerId {
     let own = wire_id(call.broker.node_id);
-    let is_shown = brokers.iter().any(|broker| broker.id == own);
+    if !call.broker.peers.has_controller() {
+        let is_unheard = |it: &&BrokerEndpointView| !call.broker.is_alive(NodeId(it.id.0));
+        let unheard = Vec::from_iter(brokers.iter().filter(is_unheard));
+        if unheard.len() * 2 > brokers.len() {
+            return unheard[(call.peer.connection_id % unheard.len() as u64) as usize].id;
+        }
+    }
+    let is_shown = brokers.iter().any(|it| it.id == own && !it.is_fenced);
     if is_shown {
         own
     } else {
@@ -79,7 +94,7 @@ pub(super) fn partition(
     let leader_broker = known_leader
         .as_ref()
         .and_then(|leader| image.broker(leader.node))
-        .filter(|broker| !broker.fenced);
+        .filter(|broker| is_in_service(call, broker));
     let reachable = leader_broker.filter(|broker| broker.endpoint(listener).is_some());
     let error = match (leader_broker, reachable) {
         (_, Some(_)) => ErrorCode::None,

@@ -17,6 +17,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::MEMORY_REPORT_TAG;
+use ottla_protocol::extensions::network_report::NETWORK_REPORT_TAG;
 use ottla_protocol::extensions::store_report::STORE_REPORT_TAG;
 use ottla_protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -63,6 +64,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
         && let Some(json) = delay_report(call)
     {
         unknown_tagged_fields.insert(DELAY_REPORT_TAG, json.into());
+    }
+    if request
+        .0
+        .unknown_tagged_fields
+        .contains_key(&NETWORK_REPORT_TAG)
+        && let Ok(json) = serde_json::to_vec(&call.broker.peers.network_report())
+    {
+        unknown_tagged_fields.insert(NETWORK_REPORT_TAG, json.into());
     }
     let wants_reports = request
         .0

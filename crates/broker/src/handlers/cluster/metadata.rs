@@ -113,7 +113,9 @@ impl MetadataQuery {
         let may_create = version < FIRST_WITH_CREATION_CHOICE || request.allow_auto_topic_creation;
         MetadataQuery {
             topics: RequestedTopics::of(version, request),
-            may_create: may_create && call.broker.config.topics.auto_create,
+            may_create: may_create
+                && call.broker.config.topics.auto_create
+                && !call.broker.peers.is_out_of_touch(),
             cluster_operations: request.include_cluster_authorized_operations,
             topic_operations: request.include_topic_authorized_operations,
         }

@@ -121,7 +121,7 @@ fn find(
     let topic = image.topic(topic).ok_or(UNKNOWN)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     let partition = partition_of(key, count);
-    let leader = leader::find_leader(broker, topic, partition)
+    let leader = leader::find_serving_leader(broker, topic, partition)
         .ok_or(UNKNOWN)?
         .node;
     let leader_broker = image.broker(leader).filter(|one| !one.fenced);

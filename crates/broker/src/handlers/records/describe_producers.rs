@@ -1,4 +1,4 @@
-//! DescribeProducers: the producers of partitions that this broker leads, and their open transactions.
+//! DescribeProducers: the producers of partitions that have a replica on this broker, and their open transactions.
 
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
@@ -12,7 +12,7 @@ use ottla_protocol::messages::{DescribeProducersRequest, DescribeProducersRespon
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_storage::ProducerStateEntry;
 
-use super::replica_lookup::leader_by_name;
+use super::replica_lookup::replica_by_name;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeProducersRequest) -> Reply {
     let image = call.metadata_image();
@@ -56,7 +56,7 @@ fn producers(
     topic: &str,
     number: i32,
 ) -> Result<Vec<ProducerStateEntry>, ErrorCode> {
-    let replica = leader_by_name(call, image, topic, number)?;
+    let replica = replica_by_name(call, image, topic, number)?;
     Ok(replica.partition.log().producers())
 }
 

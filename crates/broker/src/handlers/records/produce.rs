@@ -20,7 +20,7 @@ use ottla_broker_state::limits::{LEADER_LOOKUP_AGE_MAX, LEADER_LOOKUP_TIMEOUT};
 use ottla_broker_state::min_in_sync::{ReplicationWait, check_min_in_sync};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
-use ottla_network::server::ResponseAction;
+use ottla_network::server::{ProducedPartition, ResponseAction};
 use ottla_platform::seed::HashSet;
 use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -182,13 +182,27 @@ impl PendingProduce {
             .with_topic_id(data.topic_id);
         for partition in data.partition_data {
             let index = partition.index;
+            let named = || ProducedPartition {
+                name: data.name.to_string(),
+                topic_id: data.topic_id.into(),
+                index,
+            };
             let proposed = match (found, request_rules.rejection) {
                 (_, Some(code @ ErrorCode::TransactionalIdAuthorizationFailed)) => {
                     Err(PartitionProduceError::from(code))
                 }
                 (Err(code), _) => Err(code.into()),
                 (Ok(_), Some(code)) => Err(code.into()),
-                (Ok(topic), None) => propose(call, topic, partition, request_rules),
+                (Ok(_), None) if call.peer.failures.has_unsent_rejection(named) => {
+                    Err(ErrorCode::NotLeaderOrFollower.into())
+                }
+                (Ok(topic), None) => {
+                    propose(call, topic, partition, request_rules).inspect_err(|error| {
+                        if error.code == ErrorCode::NotLeaderOrFollower {
+                            call.peer.failures.note_not_leader(named());
+                        }
+                    })
+                }
             };
             let no_offset = PartitionProduceResponse::default().with_base_offset(-1);
             let mut answer = no_offset.with_index(index);

@@ -22,6 +22,20 @@ pub(super) fn replica(
         })
 }
 
+/// Like [`replica`], by the topic's name.
+pub(super) fn replica_by_name(
+    call: RequestContext<'_>,
+    image: &MetadataImage,
+    name: &str,
+    partition: i32,
+) -> Result<OpenReplica, ErrorCode> {
+    let topic = image
+        .topic(name)
+        .filter(|topic| topic.partition(partition).is_some());
+    let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    replica(call, topic, partition)
+}
+
 /// The replica of a partition that this node leads, by the topic's name.
 pub(super) fn leader_by_name(
     call: RequestContext<'_>,
@@ -41,11 +55,7 @@ pub(super) fn readable_by_name(
     name: &str,
     partition: i32,
 ) -> Result<OpenReplica, ErrorCode> {
-    let topic = image
-        .topic(name)
-        .filter(|topic| topic.partition(partition).is_some());
-    let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let replica = replica(call, topic, partition)?;
+    let replica = replica_by_name(call, image, name, partition)?;
     if !replica.partition.can_serve_reads() {
         return Err(ErrorCode::NotLeaderOrFollower);
     }

@@ -110,7 +110,7 @@ pub(super) async fn wait_until_usable(broker: &BrokerContext, topics: &[TopicId]
         .iter()
         .filter_map(|&id| image.topic_by_id(id))
         .collect();
-    if image.surviving_brokers().count() < 3 || !broker.config.places_witnesses {
+    if image.brokers().count() < 3 || !broker.config.places_witnesses {
         warn_about_two_replicas(&topics);
     }
     let own: Vec<PartitionId> = topics

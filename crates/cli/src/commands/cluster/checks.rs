@@ -6,6 +6,7 @@ use ottla_client::TopicPartition;
 use ottla_client::cluster::PartitionMetadata;
 use ottla_protocol::NodeId;
 
+use super::network_checks::{REPAIR_NETWORK, broken_connections};
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Note, Warning};
 use crate::quantities::{counted, format_bytes};
@@ -39,8 +40,10 @@ pub(in crate::commands) fn unreachable(reason: String) -> CheckFinding {
 
 pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     [
+        super::network_checks::check(survey),
         brokers(survey),
         quorum(survey),
+        Vec::from_iter(voter_racks(survey)),
         partitions(survey),
         placement(survey),
         super::disk_checks::check(survey),
@@ -55,9 +58,16 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 
 fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let mut found = Vec::new();
+    let running = survey.running();
     for described in &survey.cluster.brokers {
         let (node, address) = (described.broker.id, &described.broker.address);
-        if described.is_fenced {
+        if described.is_fenced && running.contains(&node) {
+            found.push(Warning.finding(
+                "broker-fenced",
+                format!("broker {node} at {address} is running, but out of service"),
+                "check the broker's log, and its connections to the controller",
+            ));
+        } else if described.is_fenced {
             found.push(Warning.finding(
                 "broker-fenced",
                 format!("broker {node} at {address} is out of service"),
@@ -88,13 +98,21 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 }
 
 fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let has_majority = survey.running().len() * 2 > survey.cluster.brokers.len();
     let no_leader = |reason: &str| {
         vec![Critical.finding(
             "metadata-no-leader",
             format!("the metadata quorum has no working leader, so topics and settings cannot be \
                  changed ({reason})"),
-            "start the brokers that are down: a majority of the metadata voters must be running. If their \
-             disks are permanently lost, run `ottla recover majority` on a surviving broker",
+            if !has_majority {
+                "start the brokers that are down: a majority of the metadata voters must be running. If their \
+                 disks are permanently lost, run `ottla recover majority` on a surviving broker"
+            } else if broken_connections(survey).is_empty() {
+                "a majority of the metadata voters must be running: start those that are down, and check the \
+                 logs and disks of the others"
+            } else {
+                REPAIR_NETWORK
+            },
         )]
     };
     let voters = match &survey.quorum {
@@ -137,9 +155,34 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     missing.or(even).into_iter().collect()
 }
 
+/// With three racks or more, the cluster spreads the voters by itself, unless an administrator has chosen them.
+fn voter_racks(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let voters = &survey.quorum.as_ref().ok()?.voters;
+    let brokers = || survey.cluster.brokers.iter().map(|it| &it.broker);
+    let racks = BTreeSet::from_iter(brokers().filter_map(|it| it.rack.as_ref()));
+    let has_majority = |rack: &&&String| {
+        let in_rack = brokers().filter(|it| it.rack.as_ref() == Some(**rack));
+        let voting = in_rack.filter(|it| voters.iter().any(|voter| voter.node == it.id));
+        voting.count() * 2 > voters.len()
+    };
+    let rack = racks
+        .iter()
+        .find(has_majority)
+        .filter(|_| racks.len() >= 3)?;
+    Some(Warning.finding(
+        "voters-in-one-rack",
+        format!("most voters of the metadata quorum are in rack {rack}, so it would not survive the loss of that rack"),
+        "start the brokers of the other racks; if you have chosen the voters, replace one with `ottla cluster \
+         add-voter` and `ottla cluster remove-voter`",
+    ))
+}
+
 fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let (mut offline, mut unwritable, mut lacking) = (Vec::new(), Vec::new(), Vec::new());
     let forced = survey.forced();
+    let running = survey.running();
+    let is_network_broken = !broken_connections(survey).is_empty();
+    let mut may_have_lost_replicas = false;
     for (name, partition) in survey.partitions() {
         let (in_sync, replicas) = (partition.in_sync.len(), partition.replicas.len());
         let is_moving = survey.reassigning.contains(&name);
@@ -148,6 +191,11 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         limits.needs_majority &= !is_moving && !forced.contains(&name);
         if partition.leader.is_none() {
             offline.push(name.to_string());
+            // A broker that is cut off takes the replicas on the others for offline.
+            let has_log = |it: &NodeId| is_network_broken || !partition.offline.contains(it);
+            let present = partition.replicas.iter();
+            let present = present.filter(|it| running.contains(it) && has_log(it));
+            may_have_lost_replicas |= present.count() * 2 <= replicas;
         } else if in_sync < limits.needed_to_write(replicas) {
             unwritable.push(name.to_string());
         } else if in_sync < replicas && !is_moving {
@@ -166,10 +214,16 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                     "reads and writes fail because there is no leader for {}",
                     count(&offline)
                 ),
-                format!(
-                    "{restart}. If replicas are permanently lost, `ottla recover partition --all --dry-run` shows \
-                     what an unclean election would give up"
-                ),
+                if may_have_lost_replicas {
+                    format!(
+                        "{restart}. If replicas are permanently lost, `ottla recover partition --all --dry-run` shows \
+                         what an unclean election would give up"
+                    )
+                } else if is_network_broken {
+                    REPAIR_NETWORK.to_owned()
+                } else {
+                    restart.to_owned()
+                },
             )
             .about(offline),
         Critical

@@ -12,6 +12,7 @@ mod features;
 mod health;
 mod leaders;
 mod log_dirs;
+mod network_checks;
 mod reassignment_plan;
 mod recovery_checks;
 mod run;

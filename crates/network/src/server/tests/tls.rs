@@ -8,7 +8,7 @@ use ottla_security::secret::Secret;
 use ottla_security::tls::{self, KeyMaterial, MaybeTlsStream, TlsFiles, TlsSettings, TlsVersion};
 
 use super::*;
-use crate::limits::UNAUTHENTICATED_MAX;
+use crate::limits::UNAUTHENTICATED_MIN;
 use crate::server::ListenerTls;
 
 fn settings() -> (TlsSettings, TlsFiles) {
@@ -94,7 +94,7 @@ async fn a_handshake_has_to_end_in_time() {
 async fn unfinished_handshakes_do_not_keep_others_out() {
     let harness = start(TIMEOUT).await;
     let mut silent = Vec::new();
-    for _ in 0..UNAUTHENTICATED_MAX + 3 {
+    for _ in 0..UNAUTHENTICATED_MIN + 3 {
         silent.push(harness.connect().await);
     }
     let mut good = harness.connect_tls().await;
@@ -103,5 +103,5 @@ async fn unfinished_handshakes_do_not_keep_others_out() {
     for longest in &mut silent[..3] {
         longest.closed().await;
     }
-    assert!(harness.network.unauthenticated_connections() <= UNAUTHENTICATED_MAX);
+    assert!(harness.network.unauthenticated_connections() <= UNAUTHENTICATED_MIN);
 }
