@@ -22,6 +22,7 @@ const SUITES: &[NamedSuite] = &[
     ("differential", compat::differential::suite),
     ("racks", compat::racks::suite),
     ("chaos", faults::chaos::suite),
+    ("lasting", faults::lasting::suite),
     ("upgrade", product::upgrade::suite),
     ("released", product::released::suite),
     ("crash", faults::crash::suite),

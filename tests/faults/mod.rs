@@ -2,3 +2,4 @@
 
 pub(crate) mod chaos;
 pub(crate) mod crash;
+pub(crate) mod lasting;

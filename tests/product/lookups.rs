@@ -347,10 +347,11 @@ fn moved() {
     output(&at, "produce t --key last --value two");
 
     // Without these objects, the new replica can copy the log, but cannot build its index.
-    let hidden = Vec::from_iter(store.files(".segment").into_iter().map(|file| {
-        let bytes = fs::read(&file).unwrap();
-        fs::remove_file(&file).unwrap();
-        (file, bytes)
+    // The broker may delete one meanwhile, which it has merged into another.
+    let hidden = Vec::from_iter(store.files(".segment").into_iter().filter_map(|file| {
+        let bytes = fs::read(&file).ok()?;
+        fs::remove_file(&file).ok()?;
+        Some((file, bytes))
     }));
     assert!(!hidden.is_empty());
     let old = partitions_of(&at, "t")[0]["leader"].as_u64().unwrap();

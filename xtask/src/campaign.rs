@@ -164,6 +164,8 @@ fn steps() -> Vec<String> {
     steps.extend(CHAOS.map(|(nemesis, minutes)| {
         format!("prove chaos --nemesis={nemesis} --minutes={minutes} --seed={FIRST_SEED}")
     }));
+    let lasting = ["each", "each --brokers=5", "random", "upgrade --brokers=5"];
+    steps.extend(lasting.map(|it| format!("prove lasting {it} --seed={FIRST_SEED}")));
     steps.extend(FUZZ_TARGETS.map(|it| format!("prove fuzz --minutes=5 {it}")));
     steps.extend(["prove differential", "prove kubernetes", "ecosystem"].map(str::to_owned));
     steps.push(format!(

@@ -41,6 +41,12 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             nemesis,
             seed,
         } => chaos(*minutes, nemesis, seed.unwrap_or_else(new_seed)),
+        LongTest::Lasting {
+            case,
+            brokers,
+            minutes,
+            seed,
+        } => lasting(case, *brokers, *minutes, seed.unwrap_or_else(new_seed)),
         LongTest::Everything {
             minutes,
             seed,
@@ -106,6 +112,21 @@ fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
     command
         .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_NEMESIS", nemesis)
+        .env("OTTLA_CHAOS_SEED", seed.to_string());
+    shell::run(&mut command)
+}
+
+fn lasting(case: &str, brokers: u8, minutes: u64, seed: u64) -> CommandResult {
+    let tests = [&SUITES[..], &["--features", "rdkafka"]].concat();
+    let filter = format!("lasting::{case}");
+    let mut command = cases_of(&tests, &shell::broker_under_test()?, &[&filter])?;
+    if case == "upgrade" {
+        command.env("OTTLA_RELEASED_BIN", releases::program_of(LATEST_RELEASE)?);
+    }
+    command
+        .env("OTTLA_LASTING", case)
+        .env("OTTLA_LASTING_BROKERS", brokers.to_string())
+        .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_SEED", seed.to_string());
     shell::run(&mut command)
 }

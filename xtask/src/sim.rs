@@ -20,7 +20,7 @@ use crate::shell::{self, CommandResult};
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
 /// The simulator's options for its workloads. The help of `--workload` describes them.
-const WORKLOAD_OPTIONS: [&str; 14] = [
+const WORKLOAD_OPTIONS: [&str; 15] = [
     "--workload=groups",
     "--workload=queue",
     "--workload=witness",
@@ -29,6 +29,7 @@ const WORKLOAD_OPTIONS: [&str; 14] = [
     "--workload=lookups",
     "--workload=recovery",
     "--workload=power",
+    "--workload=lasting",
     "--workload=jobs",
     "--workload=functions",
     "--workload=captures",
@@ -68,7 +69,8 @@ pub(crate) struct SimArgs {
     /// `backups`: short runs with topics that are backed up to the object store, and a restore;
     /// `lookups`: short runs with lookups of keys in a compacted topic and a tiered one;
     /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks; `power`: short runs
-    /// with power cuts while records are only in write-ahead logs; `jobs`: short runs with delayed records, retries and
+    /// with power cuts while records are only in write-ahead logs; `lasting`: a fault stays while new clients work;
+    /// `jobs`: short runs with delayed records, retries and
     /// expected offsets; `functions`: short runs with a function and a push subscription;
     /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers;
     /// `growth`: a topic that grows while a group reads it; `everything`: all features at once, with a standby cluster

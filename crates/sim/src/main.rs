@@ -22,6 +22,7 @@ fn main() -> std::process::ExitCode {
         ("lookups", RunFocus::Lookups),
         ("recovery", RunFocus::Recovery),
         ("power", RunFocus::Power),
+        ("lasting", RunFocus::Lasting),
         ("jobs", RunFocus::Jobs),
         ("functions", RunFocus::Functions),
         ("captures", RunFocus::Captures),

@@ -66,7 +66,7 @@ impl ChaosCluster {
         let nemesis = plan.nemesis;
         let network = nemesis
             .needs_network_namespaces()
-            .then(BrokerNetwork::create)
+            .then(|| BrokerNetwork::create(BROKERS))
             .transpose()?;
         let loop_disks = (nemesis == FaultSet::PowerCut)
             .then(LoopDisks::create)

@@ -13,14 +13,14 @@ mod cluster;
 mod disks;
 mod fail_points;
 #[allow(dead_code, unused_imports, reason = "chaos_judged has the tests")]
-mod fault;
+pub(crate) mod fault;
 #[allow(dead_code, unused_imports, reason = "chaos_judged has the tests")]
 mod history;
 #[allow(dead_code, unused_imports, reason = "chaos_judged has the tests")]
 mod judge;
-mod namespaces;
-mod network;
-mod plan;
+pub(crate) mod namespaces;
+pub(crate) mod network;
+pub(crate) mod plan;
 mod power;
 mod probers;
 mod producers;

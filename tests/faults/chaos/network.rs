@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use crate::faults::chaos::fault::{BROKERS, ConnectionEnd};
+use crate::faults::chaos::fault::ConnectionEnd;
 use crate::faults::chaos::namespaces::{PRIVATE, run_command};
 
 const BRIDGE: &str = "chaos";
@@ -11,15 +11,17 @@ const BRIDGE: &str = "chaos";
 const CLIENTS: u8 = 254;
 
 /// The network. It disappears with the network namespaces.
-pub(crate) struct BrokerNetwork;
+pub(crate) struct BrokerNetwork {
+    brokers: usize,
+}
 
 impl BrokerNetwork {
-    pub(crate) fn create() -> Result<BrokerNetwork, String> {
+    pub(crate) fn create(brokers: usize) -> Result<BrokerNetwork, String> {
         let ip = |line: &str| run_command("ip", &line.split(' ').collect::<Vec<_>>());
         ip(&format!("link add {BRIDGE} type bridge"))?;
         ip(&format!("addr add {}/24 dev {BRIDGE}", address(CLIENTS)))?;
         ip(&format!("link set {BRIDGE} up"))?;
-        for broker in 0..BROKERS {
+        for broker in 0..brokers {
             let (name, here) = (name(broker), format!("{BRIDGE}{broker}"));
             ip(&format!("netns add {name}"))?;
             ip(&format!(
@@ -33,7 +35,7 @@ impl BrokerNetwork {
             ip(&format!("-n {name} link set eth0 up"))?;
             ip(&format!("-n {name} link set lo up"))?;
         }
-        let network = BrokerNetwork;
+        let network = BrokerNetwork { brokers };
         network.heal()?;
         Ok(network)
     }
@@ -58,7 +60,7 @@ impl BrokerNetwork {
     }
 
     pub(crate) fn heal(&self) -> Result<(), String> {
-        (0..BROKERS).try_for_each(|broker| rule(broker, &["-F"]))
+        (0..self.brokers).try_for_each(|broker| rule(broker, &["-F"]))
     }
 
     pub(crate) fn address(&self, broker: usize) -> IpAddr {
@@ -72,7 +74,8 @@ impl BrokerNetwork {
     }
 }
 
-fn rule(broker: usize, rule: &[&str]) -> Result<(), String> {
+/// Runs `iptables` in a broker's namespace.
+pub(crate) fn rule(broker: usize, rule: &[&str]) -> Result<(), String> {
     let net = net_of(broker);
     let enter = [net.as_str(), "--", "iptables", "-w"];
     run_command("nsenter", &[&enter[..], rule].concat())

@@ -79,6 +79,21 @@ pub(super) enum LongTest {
         #[arg(long)]
         seed: Option<u64>,
     },
+    /// Check that new clients of librdkafka work while a broker or a link stays broken; needs root
+    Lasting {
+        /// `each`: every kind of fault once, with the times; `random`: random faults and moves under load; `upgrade`: a
+        /// rolling upgrade from the latest release with a cut link
+        #[arg(value_parser = ["each", "random", "upgrade"])]
+        case: String,
+        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=9))]
+        brokers: u8,
+        /// How long random faults are injected
+        #[arg(long, default_value_t = 10)]
+        minutes: u64,
+        /// Seed of the faults; a new one each time by default
+        #[arg(long)]
+        seed: Option<u64>,
+    },
     /// Upgrade three brokers under load, switch on all features, inject faults, and end with a backup and a restore:
     /// every order has to pass each feature exactly once
     Everything {

@@ -49,6 +49,16 @@ const OF_POWER: [&str; 3] = [
     "replay-restores-truncated",
     "wal-damage-ignored",
 ];
+/// The faults that cost progress for as long as a broker or a link is down.
+const OF_LASTING: [&str; 7] = [
+    "one-direction-is-enough",
+    "cut-off-leader-serves",
+    "fenced-leader-stays",
+    "founder-votes-empty",
+    "later-term-ignored",
+    "election-by-applied-members",
+    "no-relay",
+];
 /// The faults of jobs and expected offsets.
 const OF_JOBS: [&str; 5] = [
     "position-after-transaction",
@@ -102,7 +112,7 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let by_workload: [(&str, &[&str]); 12] = [
+    let by_workload: [(&str, &[&str]); 13] = [
         ("groups", &OF_GROUPS),
         ("queue", &OF_QUEUES),
         ("tiered", &OF_TIERING),
@@ -110,6 +120,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         ("lookups", &OF_LOOKUPS),
         ("recovery", &OF_RECOVERY),
         ("power", &OF_POWER),
+        ("lasting", &OF_LASTING),
         ("jobs", &OF_JOBS),
         ("functions", &OF_FUNCTIONS),
         ("captures", &OF_CAPTURES),

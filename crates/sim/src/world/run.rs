@@ -88,6 +88,8 @@ pub enum RunFocus {
     Recovery,
     /// Power cuts while records are only in write-ahead logs, in a short run.
     Power,
+    /// A fault that stays while new clients work.
+    Lasting,
     /// Delayed records, retries and expected offsets alone, in a short run.
     Jobs,
     /// A function and a push subscription alone, in a short run.
@@ -123,6 +125,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
+            RunFocus::Lasting => return recovery::run_lasting_fault(seed),
         };
         SimulationRun::new(seed, swarm).execute()
     });

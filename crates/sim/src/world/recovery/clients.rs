@@ -95,7 +95,7 @@ pub(super) async fn write_once(observed: Observed, topic: &str, value_bytes: usi
     matches!(timeout(DELIVERY_MAX, delivery).await, Ok(Some(_)))
 }
 
-fn producer_config() -> ProducerConfig {
+pub(super) fn producer_config() -> ProducerConfig {
     ProducerConfig {
         delivery_timeout: DELIVERY_MAX,
         create_topics: false,

@@ -42,6 +42,10 @@ pub(super) fn run_incident(seed: u64, incidents: &[Incident]) -> RunReport {
     let outcome = begin(&mut site, brokers, replicas)
         .and_then(|()| incident(&mut site, hosts))
         .and_then(|()| finish(&mut site));
+    report(site, outcome)
+}
+
+pub(super) fn report(site: Site, outcome: Outcome) -> RunReport {
     let mut corruption_reports = trace::take_corruption_reports();
     corruption_reports.retain(|_| !site.has_corrupt_disk);
     let history = RunHistory {
@@ -66,7 +70,7 @@ pub(super) fn run_incident(seed: u64, incidents: &[Incident]) -> RunReport {
     report
 }
 
-fn begin(site: &mut Site, brokers: i32, replicas: i32) -> Outcome {
+pub(super) fn begin(site: &mut Site, brokers: i32, replicas: i32) -> Outcome {
     site.wait_until("all brokers start", |site| {
         site.observed.lock().history.starts.len() == brokers as usize
     })?;
@@ -75,11 +79,10 @@ fn begin(site: &mut Site, brokers: i32, replicas: i32) -> Outcome {
         clients::create_topic(Arc::clone(&site.observed), replicas),
     )?;
     settle(site)?;
-    // A witness joins its group after the replicas.
-    site.pause(if replicas == 2 { 3_000 } else { 0 }, 3_500)
+    site.pause(0, 3_500)
 }
 
-fn settle(site: &mut Site) -> Outcome {
+pub(super) fn settle(site: &mut Site) -> Outcome {
     site.wait_for_writes()?;
     site.run(
         "all replicas catch up",
@@ -87,7 +90,7 @@ fn settle(site: &mut Site) -> Outcome {
     )
 }
 
-fn finish(site: &mut Site) -> Outcome {
+pub(super) fn finish(site: &mut Site) -> Outcome {
     settle(site)?;
     site.pause(500, 1_500)?;
     let acknowledged = site.observed.lock().history.acknowledged.clone();

@@ -36,7 +36,7 @@ pub(super) struct Installation {
     pub(super) handle: BrokerHandle,
     pub(super) seeds: Vec<String>,
     pub(super) directory: DirectoryKind,
-    pub(super) metadata_settings: &'static [&'static str],
+    pub(super) settings: Vec<String>,
 }
 
 impl Installation {
@@ -45,8 +45,8 @@ impl Installation {
             "offsets.topic.num.partitions=1",
             "broker.session.timeout.ms=3000",
         ];
-        let set = set.iter().chain(self.metadata_settings);
-        let set = set.map(|it| (*it).to_owned()).collect();
+        let set = set.map(str::to_owned).into_iter();
+        let set = set.chain(self.settings.clone()).collect();
         config_of(self.broker, host, &self.seeds, set)
     }
 
@@ -74,17 +74,32 @@ pub(super) struct Site {
 
 impl Site {
     /// A site with so many brokers, which are starting.
-    pub(super) fn new(mut sim: Sim<'static>, seed: u64, brokers: i32) -> Site {
+    pub(super) fn new(sim: Sim<'static>, seed: u64, brokers: i32) -> Site {
+        Site::with_settings(sim, seed, brokers, |_| Vec::new())
+    }
+
+    /// The same, with further settings for each broker.
+    pub(super) fn with_settings(
+        mut sim: Sim<'static>,
+        seed: u64,
+        brokers: i32,
+        settings_of: impl Fn(i32) -> Vec<String>,
+    ) -> Site {
         let hosts: Vec<String> = (1..=brokers).map(|it| format!("b{it}")).collect();
         let installation = |(broker, host): (i32, &String)| {
-            let metadata_settings = swarm::metadata_settings(seed);
+            let mut settings = settings_of(broker);
+            settings.extend(
+                swarm::metadata_settings(seed)
+                    .iter()
+                    .map(|it| (*it).to_owned()),
+            );
             let seed = mix(seed ^ (u64::from(broker.unsigned_abs()) << 8));
             let installation = Installation {
                 broker,
                 handle: BrokerHandle::new(seed, true, SharedStore::default()),
                 seeds: hosts.clone(),
                 directory: DirectoryKind::Current,
-                metadata_settings,
+                settings,
             };
             (host.clone(), installation)
         };
@@ -177,11 +192,17 @@ impl Site {
     /// Stops a broker cleanly in half of the cases.
     pub(super) fn stop(&mut self, host: &str) -> Outcome {
         if self.random.chance(1, 2) {
-            self.installation(host).handle.stop.notify_one();
-            self.wait_until("a broker shuts down", |site| {
-                !site.sim.is_host_running(host)
-            })?;
+            return self.shut_down(host);
         }
+        self.kill(host);
+        Ok(())
+    }
+
+    pub(super) fn shut_down(&mut self, host: &str) -> Outcome {
+        self.installation(host).handle.stop.notify_one();
+        self.wait_until("a broker shuts down", |site| {
+            !site.sim.is_host_running(host)
+        })?;
         self.kill(host);
         Ok(())
     }
