@@ -6,7 +6,7 @@
 //!
 //! Safety is not explored here, because it is Raft's. Logs are reduced to the term of their last entry.
 
-use std::collections::HashSet;
+use ottla_platform::seed::HashSet;
 
 use super::*;
 
@@ -370,7 +370,7 @@ fn lasting_faults() -> Vec<Fault> {
 #[test]
 fn from_every_state_a_majority_finds_a_lasting_leader() {
     let faults = lasting_faults();
-    let mut seen = HashSet::from([Group::default()]);
+    let mut seen = HashSet::from_iter([Group::default()]);
     let mut open = vec![Group::default()];
     while let Some(group) = open.pop() {
         for fault in &faults {
