@@ -196,6 +196,7 @@ fn try_random_faults(site: &mut Site) -> Result<(), String> {
         if below(3) == 0 {
             let time = time_for_everything(&site.cluster.bootstrap(), &format!("round-{rounds}"));
             let time = time.map_err(|error| format!("{fault}: {error}"))?;
+            println!("{:5.1}  {fault}", time.as_secs_f64());
             within_limit(fault, &[time])?;
             (checks, longest) = (checks + 1, longest.max(time));
         }

@@ -5,11 +5,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use ottla_tests::broker::ottla_program;
+use ottla_tests::client::connect_to;
 use ottla_tests::ports::free_port;
 use ottla_tests::probe::broker_count;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{Suite, wait};
 use tempfile::TempDir;
+use tokio::runtime::Runtime;
 
 use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
@@ -22,6 +24,7 @@ pub(crate) fn add(suite: &mut Suite) {
     suite
         .standalone("kafkas_voters_form_one_cluster", combined)
         .standalone("controller_nodes_vote_and_hold_no_partitions", isolated)
+        .standalone("a_controller_node_is_the_witness_of_two_brokers", witness)
         .standalone("a_node_with_another_cluster_id_does_not_join", other_id);
 }
 
@@ -138,6 +141,22 @@ fn isolated() {
     cluster.wait_for_brokers(3, 1);
     ottla_at(&at, "topic create after").succeed();
     expect_numbers(&at, "before", 0..100);
+}
+
+fn witness() {
+    let mut cluster = KafkaStyleCluster::new(&[COMBINED, COMBINED, "controller"]);
+    cluster.start_all();
+    let at = cluster.wait_for_brokers(1, 2);
+    let runtime = Runtime::new().expect("a runtime");
+    let client = runtime.block_on(connect_to(&at));
+    wait::until("the third node has joined", SETTLED_WITHIN, || {
+        let quorum = runtime.block_on(client.admin().describe_quorum()).ok()?;
+        (quorum.voters.len() == 3).then_some(())
+    });
+    ottla_at(&at, "topic create t --partitions 4 --replication-factor 2").succeed();
+    cluster.nodes[0].process = None;
+    produce_numbers(&at, "t", 0..100);
+    expect_numbers(&at, "t", 0..100);
 }
 
 fn other_id() {

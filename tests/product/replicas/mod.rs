@@ -1,6 +1,7 @@
-//! Replicas and leaders: automatic balancing, two replicas with a witness, and what a new leader knows of producers.
+//! Replicas and leaders: automatic balancing, outages, two replicas with a witness, and what a new leader knows of producers.
 
 mod balance;
+mod outages;
 mod sequences;
 pub(crate) mod witnesses;
 
@@ -9,6 +10,7 @@ use ottla_tests::Suite;
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     balance::add(&mut suite);
+    outages::add(&mut suite);
     sequences::add(&mut suite);
     witnesses::add(&mut suite);
     suite
