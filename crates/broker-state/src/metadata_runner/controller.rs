@@ -84,6 +84,11 @@ impl Controller {
                 checked_image = None;
                 continue;
             };
+            // If it is cut off, the silence of the others is not their fault.
+            if !self.partition.can_serve_as_leader() {
+                sessions = BrokerSessions::default();
+                continue;
+            }
             if led.0 != epoch {
                 led = (epoch, self.partition.watermarks().high_watermark);
             }

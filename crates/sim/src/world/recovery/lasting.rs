@@ -24,6 +24,8 @@ const FENCED_AFTER_MS: u64 = 11_000;
 const FLAPPING_ELECTIONS_MAX: i32 = 4;
 /// Part of the log line of a leader that has committed new voters. Keep it in step with that of replication.
 const VOTERS_CHANGED_TEXT: &str = "voting replicas set to 1, 2, 3";
+/// The same for the controller's line about a fence.
+const FENCED_TEXT: &str = "Fenced a broker that sent no heartbeat";
 
 /// Causes a fault, given the hosts in a random order. Returns the topics that have to work.
 type Fault = fn(&mut Site, &[String]) -> Outcome<&'static [&'static str]>;
@@ -92,6 +94,7 @@ fn run_with(site: &mut Site, hosts: &[String], fault: Fault) -> Outcome {
     site.pause(FENCED_AFTER_MS, FENCED_AFTER_MS)?;
     expect_progress(site, hosts, topics)?;
     tracing::info!("Operator: the fault ends");
+    trace::watch_for(FENCED_TEXT);
     repair(site, hosts);
     for host in hosts {
         if !site.sim.is_host_running(host.as_str()) {
@@ -99,6 +102,11 @@ fn run_with(site: &mut Site, hosts: &[String], fault: Fault) -> Outcome {
         }
     }
     expect_progress(site, hosts, ALL_TOPICS)?;
+    if trace::has_seen() {
+        return Err("a broker was fenced after the fault had ended"
+            .to_owned()
+            .into());
+    }
     finish(site)
 }
 
