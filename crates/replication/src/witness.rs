@@ -131,6 +131,9 @@ pub(crate) struct LeadershipEnded;
 
 /// Waits until the leader of `term` may send the entries below `end` to its witness.
 ///
+/// A replica that is only silent gets its time, because the fault may be in this broker's links, which fail one after the other.
+/// `is_stopped` tells whether its process is known not to run. `witness` is the target.
+///
 /// # Errors
 /// The term has ended, or the replica is closed. openraft still completes the request then, but the entries
 /// must not be sent: with them, the witness would not vote for the other replica.
@@ -138,7 +141,8 @@ pub(crate) async fn hold_back(
     state: &ReplicaState,
     term: LeaderEpoch,
     end: LogIndex,
-    is_dead: &IsDead,
+    witness: NodeId,
+    is_stopped: impl Fn(NodeId) -> bool,
 ) -> Result<(), LeadershipEnded> {
     let began = state.clock.monotonic();
     while state
@@ -155,8 +159,9 @@ pub(crate) async fn hold_back(
             .copied()
             .filter(|it| !it.is_witness() && it.0 != state.me.0);
         let (others, now): (Vec<NodeId>, _) = (others.collect(), state.clock.monotonic());
-        let patience = state.delays.at_least(PATIENCE);
-        let is_overdue = now > began + patience || others.iter().any(|it| is_dead(*it));
+        // A bad link to the other replica alone must not prolong the wait.
+        let patience = PATIENCE.max(state.delays.timeout_of(witness.host()));
+        let is_overdue = now > began + patience || others.iter().any(|it| is_stopped(*it));
         {
             let mut gate = state.witness_gate.0.lock();
             gate.enter(term);

@@ -4,7 +4,7 @@ use ottla_platform::disk::{Disk, OpenMode};
 
 use super::*;
 use crate::codec::decode_vote;
-use crate::witness::{IsDead, LeadershipEnded, hold_back};
+use crate::witness::{LeadershipEnded, hold_back};
 
 /// The files of the only partition's log on a broker's disk.
 fn files_of(disk: &SimDisk) -> BTreeMap<std::path::PathBuf, Vec<u8>> {
@@ -87,8 +87,7 @@ async fn a_former_leader_does_not_send_the_entries_that_it_held_back_from_a_witn
     let harness = ClusterHarness::start(1).await;
     let leader = &harness.nodes[&harness.leader(1).await].partitions[&1];
     let (term, uncommitted) = (leader.leader_epoch(), LogIndex(1_000));
-    let all_dead: IsDead = Arc::new(|_| true);
-    let held_back = || hold_back(&leader.state, term, uncommitted, &all_dead);
+    let held_back = || hold_back(&leader.state, term, uncommitted, NodeId(2), |_| true);
     assert_eq!(held_back().await, Ok(()));
     leader.step_down(LeaderEpoch(term.0 + 1)).await;
     assert_eq!(held_back().await, Err(LeadershipEnded));
