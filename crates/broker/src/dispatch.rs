@@ -60,9 +60,11 @@ impl Dispatch {
         if &*peer.listener == HTTP_LISTENER || self.broker.peers.has_controller() {
             return;
         }
-        if response.has_error(ErrorCode::NotController) && self.broker.peers.is_cut_off() {
+        let is_unhelpful = ASKED_OF_ANY_BROKER.contains(&request.header.api.key)
+            || response.has_error(ErrorCode::NotController);
+        if is_unhelpful && self.broker.peers.is_cut_off() {
             peer.failures.send_elsewhere();
-        } else if ASKED_OF_ANY_BROKER.contains(&request.header.api.key) {
+        } else if is_unhelpful {
             peer.failures.note_unhelpful_response();
         }
     }

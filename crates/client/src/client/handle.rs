@@ -46,7 +46,21 @@ impl Client {
         let pool = Arc::new(new_pool(&config, &security));
         let client = Client::new(config, security, pool, ClusterView::default());
         client.refresh_metadata(&[], IfMissing::Fail).await?;
+        client.follow_controller().await;
         Ok(client)
+    }
+
+    /// Ottla's brokers name themselves as the controller, unless they are cut off and their metadata may be old. So if the broker
+    /// that has responded names another one, that one is asked too.
+    async fn follow_controller(&self) {
+        let (view, connected) = (self.view(), self.pool.connected());
+        let mut brokers = view.brokers.iter();
+        let asked = brokers.find(|(_, it)| connected.contains(&it.address));
+        if view.controller.is_some() && asked.is_some_and(|(id, _)| Some(*id) != view.controller) {
+            let refreshed = self.refresh_metadata_at(view.controller, &[], IfMissing::Fail);
+            // If that one is down, the first response is the best there is.
+            let _ = tokio::time::timeout(BOOTSTRAP_PATIENCE, Box::pin(refreshed)).await;
+        }
     }
 
     /// A client inside a broker, which knows the brokers and has a way of its own to reach them. `config.security` has
@@ -224,11 +238,14 @@ impl Client {
         last.ok_or(ClientError::NoBroker(failures))
     }
 
-    /// Brokers for a request that any broker can answer: first the connected ones, then the known ones, then the
-    /// bootstrap servers.
+    /// Brokers for a request that any broker can answer: first the connected ones, with the controller in front, then
+    /// the known ones, then the bootstrap servers.
     fn candidates(&self) -> Vec<Address> {
-        let mut known: Vec<Address> = self
-            .view()
+        let view = self.view();
+        let controller = view.controller.and_then(|it| view.brokers.get(&it));
+        let mut connected = self.pool.connected();
+        connected.sort_by_key(|address| controller.is_none_or(|it| it.address != *address));
+        let mut known: Vec<Address> = view
             .brokers
             .values()
             .map(|broker| broker.address.clone())
@@ -239,9 +256,7 @@ impl Client {
                 usize::try_from(self.random_u64() % known.len() as u64).expect("below a usize");
             known.rotate_left(offset);
         }
-        let all = self
-            .pool
-            .connected()
+        let all = connected
             .into_iter()
             .chain(known)
             .chain(self.config().bootstrap.iter().cloned());
