@@ -80,6 +80,18 @@ impl GateState {
         self.acknowledged.get(&replica).copied().unwrap_or_default()
     }
 
+    /// During a move, there can be several other replicas. Returns whether one of them has the entries below `end`, so that
+    /// they are on two disks, and only dead ones lack them.
+    fn lacks_only_dead(
+        &self,
+        end: LogIndex,
+        others: &[NodeId],
+        is_dead: impl Fn(NodeId) -> bool,
+    ) -> bool {
+        let has_all = |it: &NodeId| self.reached_by(*it) >= end;
+        others.iter().any(has_all) && others.iter().all(|it| has_all(it) || is_dead(*it))
+    }
+
     /// Whether the witness gets the uncommitted entries below `end` now. `others` are the other voters with records.
     fn releases(
         &mut self,
@@ -132,7 +144,7 @@ pub(crate) struct LeadershipEnded;
 /// Waits until the leader of `term` may send the entries below `end` to its witness.
 ///
 /// A replica that is only silent gets its time, because the fault may be in this broker's links, which fail one after the other.
-/// `is_stopped` tells whether its process is known not to run. `witness` is the target.
+/// `is_refused` tells whether its host rejects connections, so that its process is known not to run. `witness` is the target.
 ///
 /// # Errors
 /// The term has ended, or the replica is closed. openraft still completes the request then, but the entries
@@ -142,7 +154,8 @@ pub(crate) async fn hold_back(
     term: LeaderEpoch,
     end: LogIndex,
     witness: NodeId,
-    is_stopped: impl Fn(NodeId) -> bool,
+    is_dead: impl Fn(NodeId) -> bool,
+    is_refused: impl Fn(NodeId) -> bool,
 ) -> Result<(), LeadershipEnded> {
     let began = state.clock.monotonic();
     while state
@@ -161,11 +174,13 @@ pub(crate) async fn hold_back(
         let (others, now): (Vec<NodeId>, _) = (others.collect(), state.clock.monotonic());
         // A bad link to the other replica alone must not prolong the wait.
         let patience = PATIENCE.max(state.delays.timeout_of(witness.host()));
-        let is_overdue = now > began + patience || others.iter().any(|it| is_stopped(*it));
+        let dead = Vec::from_iter(others.iter().copied().filter(|it| is_dead(*it)));
+        let is_overdue = now > began + patience || dead.iter().any(|it| is_refused(*it));
         {
             let mut gate = state.witness_gate.0.lock();
             gate.enter(term);
-            if gate.term == term && gate.releases(end, &others, is_overdue, now) {
+            let is_safe = gate.lacks_only_dead(end, &others, |it| dead.contains(&it));
+            if gate.term == term && (gate.releases(end, &others, is_overdue, now) || is_safe) {
                 break;
             }
         }
@@ -204,6 +219,18 @@ mod tests {
         assert!(releases(&gate, 520, false, 61));
         gate.record_ack(OTHER, TERM, LogIndex(510));
         assert!(!releases(&gate, 530, false, 62) && !gate.has_passed_over(OTHER, TERM));
+    }
+
+    #[test]
+    fn a_dead_replica_is_not_waited_for_if_another_one_has_the_entries() {
+        let (gate, third) = (WitnessGate::default(), NodeId(3));
+        gate.record_ack(OTHER, TERM, LogIndex(5));
+        let is_safe = |end, dead: &[NodeId]| {
+            let state = gate.0.lock();
+            state.lacks_only_dead(LogIndex(end), &[OTHER, third], |it| dead.contains(&it))
+        };
+        assert!(is_safe(5, &[third]));
+        assert!(!is_safe(5, &[]) && !is_safe(6, &[third]) && !is_safe(6, &[OTHER, third]));
     }
 
     #[test]

@@ -124,11 +124,15 @@ impl<'a> WitnessPlacer<'a> {
                 && has_place_for(partition, witness.broker)
         };
         let present = partition.witness().filter(is_usable).map(|it| it.broker);
-        if present.is_some_and(|it| !image.is_leaving(it)) {
+        let staying = present.filter(|it| !image.is_leaving(*it));
+        let shares_rack = |it: &BrokerRegistration| shares_rack(image, partition, it);
+        if staying.is_some_and(|it| !image.broker(it).is_some_and(|it| shares_rack(it))) {
             return present;
         }
+        // A witness in the rack of a replica leaves it only for a third rack.
         let is_able = |it: &BrokerRegistration| {
             it.is_active()
+                && (staying.is_none() || !shares_rack(it))
                 && (!partition.replicas.contains(&it.id)
                     || image.broker_below(WITNESS_BESIDE_REPLICA_LEVEL).is_none())
         };
@@ -154,11 +158,10 @@ impl<'a> WitnessPlacer<'a> {
         let free = hosts.filter(|(it, _)| is_able(it) && has_place_for(partition, it.id));
         let (host, count) = free.min_by_key(|(host, count)| {
             let is_down = !host.is_active();
-            let shares_rack = host.rack.is_some() && replicas().any(|it| it.rack == host.rack);
             let is_controller = host.is_only_controller();
             (
                 is_down && needs_its_vote,
-                shares_rack,
+                shares_rack(image, partition, host),
                 is_down,
                 is_controller,
                 **count,
@@ -167,6 +170,18 @@ impl<'a> WitnessPlacer<'a> {
         *count += 1;
         Some(host.id)
     }
+}
+
+/// Whether a node is in the rack of one of the replicas that the partition is to have.
+fn shares_rack(
+    image: &MetadataImage,
+    partition: &PartitionRegistration,
+    host: &BrokerRegistration,
+) -> bool {
+    let mut replicas = partition
+        .target_members()
+        .filter_map(|it| image.broker(it.0));
+    host.rack.is_some() && replicas.any(|it| it.rack == host.rack)
 }
 
 fn count_witnesses(image: &MetadataImage) -> BTreeMap<NodeId, usize> {

@@ -199,13 +199,21 @@ impl RaftPeerClient {
         remove_records(&mut request.entries);
         if let (Some(last), Some(state)) = (request.entries.last(), self.state.upgrade()) {
             let (term, end) = (request.vote.leader_id.term.0, last.id().index.next());
-            let is_stopped = |node| {
-                let is_refused = |it: &Arc<Endpoint>| it.is_refused_by(node);
-                self.endpoint.as_ref().is_some_and(is_refused) && (self.retries.is_dead)(node)
+            let is_refused = |node| {
+                self.endpoint
+                    .as_ref()
+                    .is_some_and(|it| it.is_refused_by(node))
             };
-            hold_back(&state, term, end, self.target, is_stopped)
-                .await
-                .map_err(|error| unreachable(&error))?;
+            hold_back(
+                &state,
+                term,
+                end,
+                self.target,
+                &*self.retries.is_dead,
+                is_refused,
+            )
+            .await
+            .map_err(|error| unreachable(&error))?;
         }
         Ok(())
     }

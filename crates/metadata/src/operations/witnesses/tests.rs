@@ -95,7 +95,7 @@ fn only_two_replicas_get_a_witness_and_only_on_a_third_broker() {
 }
 
 #[test]
-fn a_witness_goes_to_a_third_rack() {
+fn a_witness_goes_to_a_third_rack_and_follows_moves() {
     let mut harness = cluster(0);
     for (id, rack) in (1..).zip(["a", "a", "b", "b", "c", "c"]) {
         harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
@@ -105,7 +105,18 @@ fn a_witness_goes_to_a_third_rack() {
     }
     create_one(&mut harness, new_topic("t", 12, 2)).unwrap();
     place(&mut harness);
-    for partition in partitions(&harness) {
+    expect_three_racks(&harness);
+    complete(&mut harness);
+    for replicas in [[1, 3], [2, 6], [4, 6], [2, 4], [1, 5]] {
+        reassign(&mut harness, Some(replicas.map(NodeId).to_vec()));
+        expect_three_racks(&harness);
+        complete(&mut harness);
+        assert_eq!(place(&mut harness), 0);
+    }
+}
+
+fn expect_three_racks(harness: &MetadataHarness) {
+    for partition in partitions(harness) {
         let mut racks: Vec<i32> = partition
             .target_voters()
             .iter()

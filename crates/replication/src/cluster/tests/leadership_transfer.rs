@@ -87,7 +87,16 @@ async fn a_former_leader_does_not_send_the_entries_that_it_held_back_from_a_witn
     let harness = ClusterHarness::start(1).await;
     let leader = &harness.nodes[&harness.leader(1).await].partitions[&1];
     let (term, uncommitted) = (leader.leader_epoch(), LogIndex(1_000));
-    let held_back = || hold_back(&leader.state, term, uncommitted, NodeId(2), |_| true);
+    let held_back = || {
+        hold_back(
+            &leader.state,
+            term,
+            uncommitted,
+            NodeId(2),
+            |_| true,
+            |_| true,
+        )
+    };
     assert_eq!(held_back().await, Ok(()));
     leader.step_down(LeaderEpoch(term.0 + 1)).await;
     assert_eq!(held_back().await, Err(LeadershipEnded));

@@ -93,7 +93,9 @@ async fn write(client: &Client, topic: &str, partition: i32) {
             ..ProducerRecord::default()
         };
         let producer = Producer::new(client, producer_config());
-        producer.send(record).await.ok()?.wait().await.ok()
+        let sent = producer.send(record).await.ok()?.wait().await;
+        sent.inspect_err(|error| tracing::debug!(topic, partition, %error, "A write has failed"))
+            .ok()
     })
     .await;
 }
