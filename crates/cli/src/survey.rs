@@ -13,7 +13,7 @@ use ottla_client::admin::{
     ClusterDescription, ConfigEntry, ConfigResource, DescribedBroker, LogDirDescription,
     QuorumDescription, QuorumMember,
 };
-use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
+use ottla_client::cluster::{ClusterView, PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientConfig, ClientError, TopicPartition};
 use ottla_protocol::extensions::delay_report::DelayReport;
 use ottla_protocol::extensions::network_report::NetworkReport;
@@ -99,10 +99,10 @@ impl SurveyArgs {
         let client = timeout(self.timeout, self.connect.client_of_quickest()).await;
         let client = client.map_err(|_| CommandError::Failed(self.silence()))??;
         let survey = self.take_from(&client).await?;
-        // A broker that is cut off knows less about the cluster than one that has a controller.
+        // A broker that is cut off may have given some of the answers, and it knows less than one that has a controller.
         let knows_more = |it: &&DescribedBroker| {
             let network = survey.networks.get(&it.broker.id);
-            survey.quorum.is_err() && network.is_some_and(|it| it.has_controller)
+            !it.is_fenced && network.is_some_and(|it| it.has_controller)
         };
         let is_cut_off = survey.networks.values().any(|it| !it.has_controller);
         if let Some(other) = survey
@@ -149,10 +149,17 @@ impl SurveyArgs {
         let fenced = cluster.brokers.iter().filter(|it| it.is_fenced);
         let asked = responding.clone().map(|(&node, _)| (node, self.timeout));
         let asked = asked.chain(fenced.map(|it| (it.broker.id, FENCED_WAIT_MAX)));
+        let all = cluster
+            .brokers
+            .iter()
+            .map(|it| (it.broker.id, it.broker.clone()));
+        let mut view = ClusterView::clone(&client.view());
+        view.brokers.extend(all);
+        let with_fenced = &client.with_view(view);
         let networks = join_all(asked.map(|(node, wait)| async move {
             Some((
                 node,
-                timeout(wait, admin.describe_network(node))
+                timeout(wait, with_fenced.admin().describe_network(node))
                     .await
                     .ok()?
                     .ok()??,
@@ -331,6 +338,28 @@ impl ClusterSurvey {
             .chain(heard)
             .copied()
             .collect()
+    }
+
+    /// The brokers that `node` could not connect to without those that are `away`, not even through a relay. It includes the latter.
+    pub(crate) fn unreachable_from(
+        &self,
+        node: NodeId,
+        away: &BTreeSet<NodeId>,
+    ) -> BTreeSet<NodeId> {
+        let broken = || self.networks.values().flat_map(|it| &it.broken);
+        let is_direct = |a, b| !broken().any(|it| [(a, b), (b, a)].contains(&(it.from, it.to)));
+        let all = || self.cluster.brokers.iter().map(|it| it.broker.id);
+        let voters = self
+            .quorum
+            .iter()
+            .flat_map(|it| &it.voters)
+            .map(|it| it.node);
+        let relays = all()
+            .chain(voters)
+            .filter(|it| !away.contains(it) && is_direct(node, *it));
+        let relays = Vec::from_iter(relays);
+        let cut_off = all().filter(|it| !relays.iter().any(|relay| is_direct(*relay, *it)));
+        cut_off.chain(away.iter().copied()).collect()
     }
 
     /// The voters of the metadata that do not count toward its majority now.

@@ -91,7 +91,7 @@ impl Recovery {
         let rejection = self.parts.peers.admission().notices().own_rejection;
         rejection.or_else(|| {
             let reason = "this broker cannot reach a majority of the cluster: start the other brokers, or check \
-                the network and ottla.peer.seeds. If their disks are permanently lost, run `ottla recover majority`";
+                the network and ottla.peer.seeds. `ottla cluster health` shows which brokers are running, and what to do";
             lasts.then(|| reason.to_owned())
         })
     }

@@ -167,18 +167,24 @@ impl Node {
         });
     }
 
-    /// Waits until no partition depends on this broker, for at most `ottla.shutdown.wait.ms`. The broker keeps serving meanwhile.
+    /// Waits until no partition and no relayed link depends on this broker, for at most `ottla.shutdown.wait.ms`. The broker keeps serving meanwhile.
     pub async fn wait_until_dispensable(&self) {
         let (began, limit) = (Instant::now(), self.broker.config.shutdown_wait);
         let mut next_report = began;
         while !limit.is_zero() && self.health.is_ready() {
             let partitions = hosted_partitions(&self.broker);
-            let Some(awaited) = depending_on(self.broker.node_id, &partitions) else {
+            let lagging = depending_on(self.broker.node_id, &partitions);
+            let lagging = lagging.map(|it| format!("another replica is not in sync in {it}"));
+            let relayed = self.broker.peers.depending_on_relay();
+            let relayed = relayed.map(|(a, b)| {
+                format!("broker {a} can connect to broker {b} only through this one")
+            });
+            let Some(reason) = lagging.or(relayed) else {
                 return;
             };
             let Some(left) = limit.checked_sub(began.elapsed()) else {
                 tracing::warn!(
-                    "Stopping because ottla.shutdown.wait.ms has passed, although another replica is not in sync in {awaited}"
+                    "Stopping because ottla.shutdown.wait.ms has passed, although {reason}"
                 );
                 return;
             };
@@ -186,7 +192,7 @@ impl Node {
                 next_report += PROGRESS_INTERVAL;
                 tracing::info!(
                     seconds_left = left.as_secs(),
-                    "The shutdown is waiting, because another replica is not in sync in {awaited}"
+                    "The shutdown is waiting, because {reason}"
                 );
             }
             sleep(CHECK_INTERVAL).await;

@@ -56,8 +56,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("0"),
         SettingValidator::Between(0, 86_400_000),
         "The longest time for which a broker continues to serve after a signal to stop, while it is an in-sync replica \
-         of a partition that has another replica out of sync. This keeps an automatic rolling restart from stopping a \
-         second broker. The value 0 turns the wait off.",
+         of a partition that has another replica out of sync, or is the only relay between two brokers. This keeps an \
+         automatic rolling restart from causing an outage. The value 0 turns the wait off.",
     ),
     SettingDefinition::new(
         "ottla.initial.topics",

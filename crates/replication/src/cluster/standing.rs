@@ -171,6 +171,13 @@ impl Cluster {
             .count()
     }
 
+    /// Two brokers that can connect only through this one.
+    pub fn depending_on_relay(&self) -> Option<(NodeId, NodeId)> {
+        let mut alive = self.endpoint.peer_ids();
+        alive.retain(|it| self.is_alive(*it));
+        self.statuses.lock().depending_on_relay(&alive)
+    }
+
     /// Whether a broker, which may be this one, has said that it is shutting down.
     pub fn is_stopping(&self, node: NodeId) -> bool {
         if node == self.me() {

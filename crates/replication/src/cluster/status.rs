@@ -123,6 +123,23 @@ impl Statuses {
             .is_some_and(|(of, _)| *of != incarnation)
     }
 
+    /// Two of these peers that can connect only through this broker.
+    pub(super) fn depending_on_relay(&self, alive: &[NodeId]) -> Option<(NodeId, NodeId)> {
+        // Release 0.3.0 reports nothing, and uses no relay.
+        let reaches = |from: NodeId, to: NodeId| {
+            let reached = self.peers.get(&from).map(|(_, it)| &it.reaches);
+            from == to || reached.is_none_or(|it| it.is_empty() || it.contains(&to))
+        };
+        let mut pairs = alive
+            .iter()
+            .flat_map(|a| alive.iter().map(move |b| (*a, *b)));
+        pairs.find(|(a, b)| {
+            !alive
+                .iter()
+                .any(|relay| reaches(*a, *relay) && reaches(*relay, *b))
+        })
+    }
+
     /// The fitness of a broker that is alive, as far as the statuses and the metadata tell. `me` is this broker.
     pub(super) fn fitness(&self, me: NodeId, node: NodeId) -> Fitness {
         let status = if node == me {
@@ -189,6 +206,27 @@ mod tests {
         assert!(out_of_touch(catches_up, status(true, 99), true).is_empty());
         assert!(out_of_touch(|_| status(false, 5), status(true, 8), false).is_empty());
         assert!(out_of_touch(|_| status(false, 5), status(false, 8), true).is_empty());
+    }
+
+    #[test]
+    fn two_peers_depend_on_this_relay_unless_they_have_a_link_or_another_one() {
+        let mut statuses = Statuses::default();
+        for (node, reaches) in [(2, [1, 4]), (3, [1, 4]), (4, [2, 3])] {
+            let reaches = reaches.map(NodeId).to_vec();
+            statuses.set_peer(
+                NodeId(node),
+                Uuid::nil(),
+                BrokerStatus {
+                    reaches,
+                    ..status(true, 0)
+                },
+            );
+        }
+        let depending = |alive: &[i32]| {
+            statuses.depending_on_relay(&Vec::from_iter(alive.iter().copied().map(NodeId)))
+        };
+        assert_eq!(depending(&[2, 3]), Some((NodeId(2), NodeId(3))));
+        assert_eq!([depending(&[2, 3, 4]), depending(&[2, 4])], [None, None]);
     }
 
     #[test]

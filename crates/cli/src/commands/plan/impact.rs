@@ -1,4 +1,4 @@
-//! What the loss of some brokers would do, beside those that are down already. Pure.
+//! What the loss of some brokers would do, beside those that are down and the links that are broken already. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,6 +20,8 @@ pub(super) struct FailureImpact {
     pub(super) read_only: Vec<String>,
     /// Those with no replica in sync elsewhere: with the disks, records would be gone.
     pub(super) only_copy: Vec<String>,
+    /// The pairs of the other brokers that would have neither a link nor a relay.
+    pub(super) disconnected: Vec<String>,
     /// `None` if the quorum is unknown.
     pub(super) metadata_has_majority: Option<bool>,
     /// How many partitions each broker would lead, if the first replica that is left takes over.
@@ -45,9 +47,28 @@ pub(super) fn impact(
         ..FailureImpact::default()
     };
     impact.leaders = others.iter().map(|node| (node.0, 0)).collect();
+    let unreachable = others
+        .iter()
+        .map(|it| (*it, survey.unreachable_from(*it, &away)));
+    let unreachable = BTreeMap::from_iter(unreachable);
+    for (one, cut_off) in &unreachable {
+        let later = cut_off.iter().filter(|it| *it > one && !away.contains(it));
+        impact
+            .disconnected
+            .extend(later.map(|other| format!("broker {one} and broker {other}")));
+    }
     for (name, partition) in survey.partitions() {
+        // The replica that reaches the most voters leads.
+        let witness = survey.placement.witness(&name.topic, name.partition);
+        let voters = || partition.in_sync.iter().chain(&witness);
+        let views = partition
+            .in_sync
+            .iter()
+            .filter_map(|it| unreachable.get(it));
+        let best = views.min_by_key(|cut_off| voters().filter(|it| cut_off.contains(it)).count());
+        let away = best.unwrap_or(&away);
         let (limits, replicas) = (
-            survey.limits_with_witness(&name, &away),
+            survey.limits_with_witness(&name, away),
             partition.replicas.len(),
         );
         let stays = |node: &&NodeId| partition.in_sync.contains(node) && !away.contains(node);
@@ -82,11 +103,17 @@ pub(super) fn impact(
         !impact.lacks_spare_broker && free.is_none_or(|free| free >= impact.bytes_to_copy);
     impact.metadata_has_majority = survey.quorum.as_ref().ok().map(|quorum| {
         let missing = &survey.missing_voters() | lost;
-        let left = quorum
-            .voters
-            .iter()
-            .filter(|it| !missing.contains(&it.node));
-        left.count() > quorum.voters.len() / 2
+        let left = || {
+            quorum
+                .voters
+                .iter()
+                .map(|it| it.node)
+                .filter(|it| !missing.contains(it))
+        };
+        left().any(|leader| {
+            let cut_off = unreachable.get(&leader).unwrap_or(&away);
+            left().filter(|it| !cut_off.contains(it)).count() > quorum.voters.len() / 2
+        })
     });
     impact
 }
@@ -141,12 +168,22 @@ impl FailureImpact {
                 )),
             },
         ];
-        found.into_iter().flatten().collect()
+        let mut found = Vec::from_iter(found.into_iter().flatten());
+        let reason =
+            format!("without {lost} as a relay, these brokers could not connect to each other");
+        let next = "repair the links that `ottla cluster health` names before you stop a broker";
+        let links = Critical
+            .finding("network-broken", reason, next)
+            .about(self.disconnected.clone());
+        found.splice(..0, links.filter(|_| !found.is_empty()));
+        found
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use ottla_protocol::extensions::network_report::BrokenConnection;
+
     use super::*;
     use crate::survey::testing::{GIB, nodes, three_brokers};
 
@@ -197,6 +234,21 @@ mod tests {
             without(&survey, &[1]).offline.is_empty() && without(&survey, &[3]).offline.is_empty()
         );
         assert_eq!(without(&survey, &[1, 3]).offline, ["t-0"]);
+    }
+
+    #[test]
+    fn the_only_relay_of_a_broken_link_must_not_stop() {
+        let mut survey = three_brokers(&[&[1, 2, 3]]);
+        let (from, to, relay) = (NodeId(1), NodeId(2), Some(NodeId(3)));
+        let report = survey.networks.entry(from).or_default();
+        report.broken.push(BrokenConnection { from, to, relay });
+        assert!(checks(&without(&survey, &[1])).is_empty());
+        let impact = without(&survey, &[3]);
+        assert_eq!(
+            checks(&impact),
+            ["network-broken", "offline-partitions", "metadata-no-leader"]
+        );
+        assert_eq!(impact.disconnected, ["broker 1 and broker 2"]);
     }
 
     #[test]
