@@ -64,6 +64,8 @@ pub enum PlantedBug {
     ReplayRestoresTruncated,
     /// Corruption in the middle of the write-ahead log is taken for its end.
     WalDamageIgnored,
+    /// A round of the write-ahead log is acknowledged while an earlier one is still under way.
+    WalRoundOvertakes,
     /// A job commits its position after the transaction with its output.
     PositionAfterTransaction,
     /// Consumers with `read_uncommitted` see the aborted output of jobs.
@@ -154,7 +156,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 63] = [
+        pub const ALL: [PlantedBug; 64] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -184,6 +186,7 @@ mod sim {
             PlantedBug::WalReusedEarly,
             PlantedBug::ReplayRestoresTruncated,
             PlantedBug::WalDamageIgnored,
+            PlantedBug::WalRoundOvertakes,
             PlantedBug::PositionAfterTransaction,
             PlantedBug::JobOutputVisible,
             PlantedBug::PendingRecordsExpire,
@@ -262,6 +265,7 @@ mod sim {
                 PlantedBug::WalReusedEarly => "wal-reused-early",
                 PlantedBug::ReplayRestoresTruncated => "replay-restores-truncated",
                 PlantedBug::WalDamageIgnored => "wal-damage-ignored",
+                PlantedBug::WalRoundOvertakes => "wal-round-overtakes",
                 PlantedBug::PositionAfterTransaction => "position-after-transaction",
                 PlantedBug::JobOutputVisible => "job-output-visible",
                 PlantedBug::PendingRecordsExpire => "pending-records-expire",

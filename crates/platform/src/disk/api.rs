@@ -11,6 +11,9 @@
 //! An error of a sync call means that data may be lost for good: the kernel marks the pages clean, so a
 //! second sync that succeeds proves nothing. Callers stop using the directory. So such an error is never
 //! reported as [exhaustion](is_resource_exhausted), whatever the kernel called it.
+//!
+//! Linux reports a lost write only once for each open file. So the syncs of one handle run one at a time, and all of them
+//! fail after the first failure. To overlap the syncs of a file, open it several times before it is written.
 
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
@@ -81,6 +84,8 @@ pub enum OpenMode {
     Read,
     /// For reading and writing; must exist.
     Write,
+    /// For `write_all_at` of whole blocks of 4 KiB, which bypass the page cache where that is possible; must exist.
+    Direct,
     /// For reading and writing; created if missing.
     Create,
     /// For reading and writing; created, or emptied.

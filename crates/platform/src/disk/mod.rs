@@ -5,6 +5,7 @@
 //! [`crate::sim`].
 
 mod api;
+mod direct;
 #[cfg(feature = "faults")]
 mod faulty;
 #[allow(

@@ -10,13 +10,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::fs::FlockOperation;
 use rustix::io::retry_on_intr;
 
 use super::mapped::MappedFile;
 use super::{
-    DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, is_out_of_descriptors,
-    is_resource_exhausted, page_cache,
+    DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, direct,
+    is_out_of_descriptors, is_resource_exhausted, page_cache,
 };
 
 /// The operating system's file systems.
@@ -64,7 +65,11 @@ impl Disk for RealDisk {
         options.truncate(mode == OpenMode::Truncate);
         let opened = options.open(path);
         let file = opened.map_err(|it| with_path(path, it))?;
-        Ok(Arc::new(RealFile(Arc::new(file))))
+        Ok(Arc::new(RealFile {
+            is_direct: mode == OpenMode::Direct && direct::enable(&file),
+            file: Arc::new(file),
+            has_lost_writes: Mutex::new(false),
+        }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -238,6 +243,10 @@ fn data_loss_error(error: &io::Error) -> io::Error {
     )))
 }
 
+fn earlier_loss_error() -> io::Error {
+    io::Error::other("an earlier sync has failed, so written data may be lost")
+}
+
 /// Held as long as the descriptor is open.
 #[derive(Debug)]
 struct FileLock {
@@ -247,12 +256,17 @@ struct FileLock {
 impl DirLock for FileLock {}
 
 #[derive(Debug)]
-struct RealFile(Arc<File>);
+struct RealFile {
+    file: Arc<File>,
+    is_direct: bool,
+    /// Locked during a sync.
+    has_lost_writes: Mutex<bool>,
+}
 
 impl DiskFile for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         loop {
-            match self.0.read_at(buffer, offset) {
+            match self.file.read_at(buffer, offset) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 result => return result,
             }
@@ -260,14 +274,19 @@ impl DiskFile for RealFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset).map_err(note_write_error)
+        let written = if self.is_direct {
+            direct::write_all_at(&self.file, bytes, offset)
+        } else {
+            self.file.write_all_at(bytes, offset)
+        };
+        written.map_err(note_write_error)
     }
 
     fn write_vectored_at(&self, slices: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
         let mut left = slices;
         while !left.is_empty() {
             let now = left.len().min(SLICES_PER_CALL);
-            match rustix::io::pwritev(&self.0, &left[..now], offset) {
+            match rustix::io::pwritev(&self.file, &left[..now], offset) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     offset += written as u64;
@@ -281,47 +300,54 @@ impl DiskFile for RealFile {
     }
 
     fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
-        allocate(&self.0, offset, len).map_err(note_write_error)
+        allocate(&self.file, offset, len).map_err(note_write_error)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        self.file.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data().map_err(|error| data_loss_error(&error))
+        let mut has_lost_writes = self.has_lost_writes.lock();
+        if *has_lost_writes {
+            return Err(earlier_loss_error());
+        }
+        self.file.sync_data().map_err(|error| {
+            *has_lost_writes = true;
+            data_loss_error(&error)
+        })
     }
 
     fn is_linked(&self) -> io::Result<bool> {
-        Ok(std::os::unix::fs::MetadataExt::nlink(&self.0.metadata()?) > 1)
+        Ok(std::os::unix::fs::MetadataExt::nlink(&self.file.metadata()?) > 1)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     fn descriptor(&self) -> Option<Weak<dyn AsFd + Send + Sync>> {
-        Some(Arc::<File>::downgrade(&self.0))
+        Some(Arc::<File>::downgrade(&self.file))
     }
 
     fn is_cached(&self, offset: u64, len: usize) -> bool {
-        page_cache::holds(&self.0, offset, len)
+        page_cache::holds(&self.file, offset, len)
     }
 
     fn load(&self, offset: u64, len: usize) {
-        page_cache::load(&self.0, offset, len);
+        page_cache::load(&self.file, offset, len);
     }
 
     fn evict(&self, offset: u64, len: usize) {
-        page_cache::evict(&self.0, offset, len);
+        page_cache::evict(&self.file, offset, len);
     }
 
     fn start_writeback(&self, offset: u64, len: u64) {
-        page_cache::start_writeback(&self.0, offset, len);
+        page_cache::start_writeback(&self.file, offset, len);
     }
 
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {
-        Ok(Arc::new(MappedFile::new(&self.0, len)?))
+        Ok(Arc::new(MappedFile::new(&self.file, len)?))
     }
 }
 
@@ -370,7 +396,11 @@ fn file_system_sync_of(path: &Path) -> io::Result<Option<Arc<dyn FileSystemSync>
     if !trusted || kernel_version(&release) < (5, 8) {
         return Ok(None);
     }
-    Ok(Some(Arc::new(RealFileSystemSync(directory))))
+    let open = || File::open(path).map(Mutex::new);
+    Ok(Some(Arc::new(RealFileSystemSync {
+        descriptors: [Mutex::new(directory), open()?, open()?],
+        has_lost_writes: AtomicBool::new(false),
+    })))
 }
 
 /// Major and minor version of a release like `6.1.0-13-amd64`; (0, 0) if it cannot be parsed.
@@ -384,12 +414,23 @@ fn kernel_version(release: &str) -> (u32, u32) {
 
 #[cfg(target_os = "linux")]
 #[derive(Debug)]
-struct RealFileSystemSync(File);
+struct RealFileSystemSync {
+    /// Each sync in progress has one for itself.
+    descriptors: [Mutex<File>; 3],
+    /// The caller that gets an error checks only its own files, so all later callers have to get one too.
+    has_lost_writes: AtomicBool,
+}
 
 #[cfg(target_os = "linux")]
 impl FileSystemSync for RealFileSystemSync {
     fn sync(&self) -> io::Result<()> {
-        sync_file_system(&self.0)
+        let free = self.descriptors.iter().find_map(Mutex::try_lock);
+        let descriptor = free.unwrap_or_else(|| self.descriptors[0].lock());
+        if self.has_lost_writes.load(Ordering::Relaxed) {
+            return Err(earlier_loss_error());
+        }
+        sync_file_system(&descriptor)
+            .inspect_err(|_| self.has_lost_writes.store(true, Ordering::Relaxed))
     }
 }
 
@@ -417,6 +458,23 @@ mod tests {
         drop((file, mapping));
         fs::remove_file(dir.path().join("f")).unwrap();
         assert_eq!(&view[..], b"hello, world");
+    }
+
+    #[test]
+    fn a_direct_write_is_seen_through_the_page_cache() {
+        let dir = scratch();
+        let path = dir.path().join("f");
+        fs::write(&path, [1; 3 * 4096]).unwrap();
+        let file = RealDisk.open(&path, OpenMode::Direct).unwrap();
+        file.write_all_at(&[2; 4096], 4096).unwrap();
+        // The disk rejects this alignment, as one with larger blocks would reject the first.
+        file.write_all_at(&[3], 0).unwrap();
+        file.sync_data().unwrap();
+        let bytes = fs::read(path).unwrap();
+        assert_eq!(
+            [0, 1, 4096, 8191, 8192].map(|at| bytes[at]),
+            [3, 1, 2, 2, 1]
+        );
     }
 
     #[test]

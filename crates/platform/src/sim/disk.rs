@@ -181,15 +181,6 @@ impl SimDisk {
         let id = state.tree.file(path)?;
         Ok(state.tree.files[&id].bytes.clone())
     }
-
-    fn handle(&self, inode: InodeId, life: u64, open: Arc<()>) -> SimFile {
-        SimFile {
-            disk: self.clone(),
-            inode,
-            boots: life,
-            _open: Some(open),
-        }
-    }
 }
 
 fn power_failed() -> io::Error {
@@ -327,8 +318,13 @@ impl Disk for SimDisk {
             }
             (Err(error), _) => return Err(error),
         };
-        let open = Arc::clone(&state.open);
-        Ok(Arc::new(self.handle(inode, life, open)))
+        Ok(Arc::new(SimFile {
+            disk: self.clone(),
+            inode,
+            boots: life,
+            failed_syncs: state.inode(inode).failed_syncs,
+            _open: Some(Arc::clone(&state.open)),
+        }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {

@@ -19,6 +19,8 @@ pub(super) struct SimFile {
     pub(super) inode: InodeId,
     /// `State::life` when the file was opened.
     pub(super) boots: u64,
+    /// `Inode::failed_syncs` when the file was opened.
+    pub(super) failed_syncs: u64,
     /// Counts as an open file while it exists; `None` for a mapping, which does not count.
     pub(super) _open: Option<Arc<()>>,
 }
@@ -80,6 +82,9 @@ impl DiskFile for SimFile {
         let mut state = self.disk.state.lock();
         state.check_alive(self.boots)?;
         let id = self.inode;
+        if state.inode(id).failed_syncs > self.failed_syncs {
+            return Err(io::Error::other("simulated error of an earlier sync"));
+        }
         let known = "inodes are never dropped";
         state.sync(
             |tree| tree.files.get_mut(&id).expect(known).forget_dirty(),

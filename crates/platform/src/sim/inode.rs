@@ -23,6 +23,8 @@ pub(super) struct Inode {
     shortest: usize,
     /// End of the reserved space, at least the length.
     pub(super) reserved: u64,
+    /// How many syncs have failed. Every handle that was open at the time reports that.
+    pub(super) failed_syncs: u64,
 }
 
 /// What happens to unsynced sectors in a power failure.
@@ -74,6 +76,7 @@ impl Inode {
 
     /// The state after a failed sync: the kernel considers the pages clean, but they are not durable.
     pub(super) fn forget_dirty(&mut self) {
+        self.failed_syncs += u64::from(!self.dirty.is_empty());
         self.dirty.clear();
     }
 

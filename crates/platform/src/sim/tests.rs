@@ -63,16 +63,19 @@ fn all_calls_fail_after_a_power_failure_until_the_power_is_back() {
 }
 
 #[test]
-fn a_failed_sync_loses_data_even_if_the_next_one_succeeds() {
+fn a_failed_sync_loses_data_and_only_handles_that_were_open_report_it() {
     let disk = SimDisk::new(1);
     let file = write(&disk, "f", b"abc");
     file.sync_data().unwrap();
     disk.sync_dir(Path::new("")).unwrap();
+    let open = || disk.open(Path::new("f"), OpenMode::Write).unwrap();
+    let earlier = open();
     file.write_all_at(b"xyz", 0).unwrap();
-    disk.set_faults(|faults| faults.sync_fails_after = Some(0));
+    disk.set_faults(|faults| faults.sync_fails_once = true);
     file.sync_data().unwrap_err();
-    disk.set_faults(|faults| faults.sync_fails_after = None);
-    file.sync_data().unwrap();
+    file.sync_data().unwrap_err();
+    earlier.sync_data().unwrap_err();
+    open().sync_data().unwrap();
     disk.power_on();
     assert_eq!(disk.contents(Path::new("f")).unwrap(), b"abc");
 }
