@@ -65,7 +65,7 @@ pub use remote_list::{
 pub use runs::{DRAFT_BYTES_MAX, DueCursor, RunDraft};
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
-pub use wal::{WalOptions, WalStats};
+pub use wal::{WAL_ROUNDS_MAX, WalOptions, WalStats};
 pub use write_path::submit_together;
 
 /// Largest vote, encoded, that [`Log::save_vote`] takes.

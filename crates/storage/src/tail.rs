@@ -170,7 +170,9 @@ impl Tail {
         found.then(|| self.recent.range(at..))
     }
 
-    pub(crate) fn unwritten(&self) -> impl Iterator<Item = (&RecentEntry, &UnwrittenFrame)> {
+    pub(crate) fn unwritten(
+        &self,
+    ) -> impl ExactSizeIterator<Item = (&RecentEntry, &UnwrittenFrame)> {
         let written = self.recent.len() - self.unwritten.len();
         self.recent.range(written..).zip(&self.unwritten)
     }

@@ -44,7 +44,8 @@ const OF_RECOVERY: [&str; 6] = [
     "stalled-leader-announces",
 ];
 /// The faults of the write-ahead log.
-const OF_POWER: [&str; 3] = [
+const OF_POWER: [&str; 4] = [
+    "wal-round-overtakes",
     "wal-reused-early",
     "replay-restores-truncated",
     "wal-damage-ignored",

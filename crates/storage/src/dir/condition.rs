@@ -100,6 +100,7 @@ impl DirShared {
             self.writer.waiting_since(),
             self.flusher.waiting_since(),
             self.syncers.waiting_since(),
+            self.wal.waiting_since(),
             self.inline_writes.waiting_since(),
         ];
         let oldest = waiting.into_iter().flatten().min();

@@ -20,7 +20,7 @@ use super::trash::Trash;
 use super::{DirectoryMeta, IoDriver, LogDirError, LogDirOptions, LogDirStats};
 use crate::PartitionIdentity;
 use crate::log::Log;
-use crate::wal::{checkpoint, replay};
+use crate::wal::{checkpoint, replay, rounds};
 use crate::write_path::{flusher, syncers, writer};
 
 /// Locked while the directory is open.
@@ -55,6 +55,7 @@ struct Workers {
     writer: Option<Worker>,
     flusher: Option<Worker>,
     syncers: Vec<Worker>,
+    wal_writers: Vec<Worker>,
     checkpointer: Option<Worker>,
 }
 
@@ -141,14 +142,23 @@ impl LogDir {
         let (shared, mut workers) = (&self.shared, self.owner.workers.lock());
         workers.writer = start("log-writer", &shared.writer.notifier, writer::run_worker)?;
         workers.flusher = start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
+        let start_all =
+            |name, notifiers: &[Arc<Notifier>], round: fn(&DirShared, usize) -> WorkerAction| {
+                let start = |(number, notifier)| {
+                    let shared = Arc::clone(shared);
+                    Worker::start(name, Arc::clone(notifier), move || round(&shared, number))
+                };
+                notifiers
+                    .iter()
+                    .enumerate()
+                    .map(start)
+                    .collect::<io::Result<_>>()
+            };
         shared.syncers.start();
-        for (number, notifier) in shared.syncers.notifiers.iter().enumerate() {
-            let shared = Arc::clone(shared);
-            let round = move || syncers::run_worker(&shared, number);
-            let syncer = Worker::start("log-syncer", Arc::clone(notifier), round)?;
-            workers.syncers.push(syncer);
-        }
+        workers.syncers = start_all("log-syncer", &shared.syncers.notifiers, syncers::run_worker)?;
         if shared.wal.is_enabled() {
+            workers.wal_writers =
+                start_all("log-wal", &shared.wal.round_notifiers, rounds::run_worker)?;
             workers.checkpointer = start(
                 "log-checkpoint",
                 &shared.wal.notifier,
@@ -387,6 +397,7 @@ impl Owner {
         // The checkpoint thread gives work to the writer, and the writer and the syncers to the flusher, so they end in that order.
         self.shared.wal.stop();
         join(workers.checkpointer);
+        workers.wal_writers.into_iter().map(Some).for_each(join);
         self.shared.writer.stop();
         join(workers.writer);
         self.shared.syncers.stop();

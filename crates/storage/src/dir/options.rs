@@ -13,7 +13,7 @@ use crate::wal::{WalOptions, WalStats};
 /// Which threads write and sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IoDriver {
-    /// The directory's own threads: a writer, a flusher, and one for checkpoints.
+    /// The directory's own threads: a writer, a flusher, syncers, and those of the write-ahead log.
     #[default]
     Workers,
     /// The caller, with [`LogDir::turn`](crate::LogDir::run_pending): for simulations, where the order of

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Once, OnceLock, Weak};
 use std::time::Duration;
 
 use ottla_platform::clock::Clock;
@@ -31,9 +31,9 @@ use super::trash::Trash;
 use crate::PartitionIdentity;
 use crate::log::LogShared;
 use crate::segment::{MappingCache, OpenFileCache, SegmentFiles};
-use crate::wal::{Wal, checkpoint};
+use crate::wal::{Wal, checkpoint, rounds};
 use crate::write_path::{
-    InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, syncers, writer,
+    Gathering, InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, syncers, writer,
 };
 
 /// Files and directories that were written to and not yet synced.
@@ -71,6 +71,7 @@ pub(crate) struct DirShared {
     pub(crate) journal_stamps: JournalStamps,
     pub(crate) wal: Wal,
     pub(crate) filesystem_sync: Option<Arc<dyn FileSystemSync>>,
+    pub(super) lost_write_warning: Once,
     pub(crate) sync_choice: SyncStrategy,
     pub(crate) logs: Mutex<BTreeMap<PartitionIdentity, LogSlot>>,
     /// Held while a log is opened after a lack of file descriptors; taken before all other locks.
@@ -81,6 +82,9 @@ pub(crate) struct DirShared {
     pub(crate) writer: WorkQueue,
     pub(crate) flusher: WorkQueue,
     pub(crate) syncers: Syncers,
+    /// The bytes of all submissions that have not been called back.
+    pub(crate) backlog_bytes: AtomicU64,
+    pub(crate) gathering: Mutex<Gathering>,
     /// Logs to be flushed at a time of the monotonic clock.
     pub(crate) timers: Mutex<Vec<(Duration, Weak<LogShared>)>>,
     pub(crate) group_sync: GroupSync,
@@ -134,6 +138,7 @@ impl DirShared {
             journal: Mutex::new(journal),
             wal: Wal::new(options.wal),
             filesystem_sync: None,
+            lost_write_warning: Once::new(),
             sync_choice: SyncStrategy::default(),
             logs: Mutex::default(),
             descriptor_shortage_lock: Mutex::default(),
@@ -142,6 +147,8 @@ impl DirShared {
             writer: WorkQueue::default(),
             flusher: WorkQueue::default(),
             syncers: Syncers::default(),
+            backlog_bytes: AtomicU64::new(0),
+            gathering: Mutex::default(),
             timers: Mutex::default(),
             group_sync: GroupSync::default(),
             open_files: Arc::new(OpenFileCache::new(options.open_files_max)),
@@ -302,11 +309,12 @@ impl DirShared {
         directories: &[&Path],
     ) -> io::Result<()> {
         self.sync_one_by_one(files, directories)?;
-        let directory = self.path.display();
-        tracing::warn!(
-            %directory, %error,
-            "The file system reported a lost write, but Ottla's files are not affected; check the disk"
-        );
+        self.lost_write_warning.call_once(|| {
+            tracing::warn!(
+                directory = %self.path.display(), %error,
+                "The file system reported a lost write, but Ottla's files are not affected; check the disk"
+            );
+        });
         Ok(())
     }
 
@@ -368,9 +376,10 @@ impl DirShared {
         }
         let _one_at_a_time = self.manual_run_lock.lock();
         let wrote = writer::write_pending(self);
+        let logged = rounds::run_pending(self);
         let flushed = flusher::flush_pending(self);
         let synced = syncers::run_pending(self);
         let checkpointed = checkpoint::run_pending(self);
-        wrote || flushed || synced || checkpointed
+        wrote || logged || flushed || synced || checkpointed
     }
 }

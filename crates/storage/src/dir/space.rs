@@ -131,7 +131,7 @@ impl DirShared {
 
     /// Whether a write has failed for lack of space, and waits.
     fn lacks_space(&self) -> bool {
-        self.writer.lacks_space() || self.flusher.lacks_space()
+        self.writer.lacks_space() || self.flusher.lacks_space() || self.wal.lacks_space()
     }
 
     /// Reads the free space, and logs when the directory becomes full or has space again. Returns the free space.

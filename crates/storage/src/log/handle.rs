@@ -553,7 +553,7 @@ impl LogShared {
                 inner.writes.index_write_requested = true;
                 self.queue_write(&mut inner);
             } else if inner.writes.has_dirty() {
-                self.queue_flush(inner);
+                self.queue_flush(&mut inner.writes);
             } else {
                 inner.tail.shrink();
                 inner

@@ -263,7 +263,8 @@ impl LogInner {
             self.writes.unsynced_records +=
                 u64::try_from(unwritten.frame.header.record_count).unwrap_or_default();
         }
-        self.writes.round_bytes += u64::from(applied.meta.size_bytes);
+        self.writes.unsubmitted_bytes += u64::from(applied.meta.size_bytes);
+        self.writes.unsynced_bytes += u64::from(applied.meta.size_bytes);
         self.tail
             .push(recent, unwritten, self.committed.map(|it| it.index));
         Ok(applied.meta)

@@ -165,16 +165,12 @@ fn begin(dir: &DirShared, checkpointer: &mut Checkpointer) -> Step {
     let now = dir.clock.monotonic();
     let mut state = dir.wal.state.lock();
     if dir.wal.is_active() && state.begin_with_empty_round(now) {
-        dir.flusher.notify();
+        dir.wal.wake_for_round(&state);
     }
     let Some(sealed) = state.sealed.front() else {
         return match state.seal_due_at() {
             Some(due) if due <= now && state.seal_soon() => Step::Progressed,
-            Some(due) if due <= now => {
-                drop(state);
-                dir.flusher.notify();
-                Step::Paused(None)
-            }
+            Some(due) if due <= now => Step::Paused(None),
             due => Step::Paused(due.map(|due| due - now)),
         };
     };
@@ -250,9 +246,16 @@ fn sync_some(
 
 /// Makes the oldest sealed file reusable, after all its frames have become durable in their segments.
 fn complete(dir: &DirShared, checkpointer: &mut Checkpointer, erased_end: u64) -> io::Result<Step> {
-    let oldest = |it: &WalFile| (Arc::clone(&it.file), it.header, it.position..it.stale_end);
+    let oldest = |it: &WalFile| {
+        let stale = it.position..it.stale_end;
+        (Arc::clone(&it.handles.own), it.header, stale, it.rounds_end)
+    };
     let oldest = dir.wal.state.lock().sealed.front().map(oldest);
-    if let Some((file, header, stale)) = oldest {
+    if let Some((file, header, stale, rounds_end)) = oldest {
+        // A late write would land in the file's next generation.
+        if dir.wal.synced_rounds() < rounds_end {
+            return Ok(Step::Paused(Some(BUSY_PAUSE)));
+        }
         // A WAL that is not active is about to be removed.
         if !stale.is_empty() && dir.wal.is_active() {
             let erased_to =
@@ -326,7 +329,6 @@ impl DirShared {
         if !state.sealed.iter().any(is_awaited) {
             state.seal_soon();
         }
-        self.flusher.notify();
         self.wal.notifier.notify();
         loop {
             if state.is_stopped {
@@ -346,7 +348,7 @@ impl DirShared {
                 self.run_pending();
                 state = self.wal.state.lock();
             }
-            if state.lacks_space || self.flusher.lacks_space() {
+            if state.lacks_space || state.threads.lack_space() {
                 break Err(io::ErrorKind::StorageFull.into());
             }
         }

@@ -12,6 +12,7 @@ use ottla_platform::disk::{Disk, DiskFile, OpenMode};
 use ottla_platform::seed::secret_bytes;
 
 use super::format::{FileContent, FileHeader, HEADER_POSITIONS, PAGE, WalContent};
+use super::overlap::WAL_ROUNDS_MAX;
 use super::window::FileWindow;
 use crate::dir::DirShared;
 
@@ -19,18 +20,39 @@ const FILES: [&str; 2] = ["wal.0", "wal.1"];
 /// Zeros are synced in steps of this size, so that other syncs do not wait long.
 const FILL_STEP_BYTES: u64 = 1 << 20;
 
+/// One file, opened once for each thread that syncs it.
+#[derive(Clone)]
+pub(super) struct WalHandles {
+    /// For the checkpoint thread, which writes only while the file takes no rounds.
+    pub(super) own: Arc<dyn DiskFile>,
+    pub(super) for_rounds: Vec<Arc<dyn DiskFile>>,
+}
+
+impl WalHandles {
+    fn create(disk: &dyn Disk, path: &Path) -> io::Result<WalHandles> {
+        let own = disk.open(path, OpenMode::Truncate)?;
+        let for_rounds = (0..WAL_ROUNDS_MAX).map(|_| disk.open(path, OpenMode::Direct));
+        Ok(WalHandles {
+            own,
+            for_rounds: for_rounds.collect::<io::Result<_>>()?,
+        })
+    }
+}
+
 /// Files that are being filled with zeros, after which a write changes none of their metadata.
 pub(super) struct NewFiles {
-    files: [Arc<dyn DiskFile>; 2],
+    files: [WalHandles; 2],
     file_bytes: u64,
     filled_bytes: u64,
 }
 
 impl NewFiles {
     pub(super) fn create(dir: &DirShared, file_bytes: u64) -> io::Result<NewFiles> {
-        let open = |name| dir.disk.open(&dir.path.join(name), OpenMode::Truncate);
+        let open = |name| WalHandles::create(&*dir.disk, &dir.path.join(name));
         let files = [open(FILES[0])?, open(FILES[1])?];
-        files.iter().try_for_each(|it| it.allocate(0, file_bytes))?;
+        files
+            .iter()
+            .try_for_each(|it| it.own.allocate(0, file_bytes))?;
         Ok(NewFiles {
             files,
             file_bytes,
@@ -42,20 +64,17 @@ impl NewFiles {
     pub(super) fn fill(&mut self) -> io::Result<bool> {
         let mut end = self.filled_bytes;
         for file in &self.files {
-            end = write_some_zeros(&**file, self.filled_bytes..self.file_bytes)?;
+            end = write_some_zeros(&*file.own, self.filled_bytes..self.file_bytes)?;
         }
         self.filled_bytes = end;
         Ok(end == self.file_bytes)
     }
 
     /// Makes the full files the directory's WAL, durably.
-    pub(super) fn finish(
-        self,
-        dir: &DirShared,
-    ) -> io::Result<[(Arc<dyn DiskFile>, FileHeader); 2]> {
+    pub(super) fn finish(self, dir: &DirShared) -> io::Result<[(WalHandles, FileHeader); 2]> {
         let [first, second] = self.files;
-        let first_header = begin_generation(&*first, 1, self.file_bytes)?;
-        let second_header = begin_generation(&*second, 2, self.file_bytes)?;
+        let first_header = begin_generation(&*first.own, 1, self.file_bytes)?;
+        let second_header = begin_generation(&*second.own, 2, self.file_bytes)?;
         dir.disk.sync_dir(&dir.path)?;
         dir.record_wal(true)?;
         Ok([(first, first_header), (second, second_header)])
@@ -84,8 +103,7 @@ pub(super) fn begin_generation(
         salt: u64::from_be_bytes(secret_bytes()),
         file_bytes,
     };
-    let mut page = header.encode().to_vec();
-    page.resize(PAGE as usize, 0);
+    let page = header.encode();
     // One after the other, so that a power cut leaves a valid one.
     for position in HEADER_POSITIONS {
         file.write_all_at(&page, position)?;

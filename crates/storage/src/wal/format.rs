@@ -35,6 +35,9 @@
 //! | 8 + 4 | base offset of the segment, and position in its `.log` file |
 //! | 8 | the Raft index after the last frame |
 //! | 4 + n | length and bytes of the frames |
+//!
+//! Rounds [overlap](super::rounds), so a crash can leave an invalid round before a valid one. If earlier rounds were under way
+//! when a round began, it has a record of no log with their number in place of the Raft index. All rounds before those were synced.
 
 use std::io;
 
@@ -53,7 +56,7 @@ const SECTOR: u64 = 512;
 /// Writes end at a multiple of this, so that the kernel need not read the rest of the page.
 pub(super) const PAGE: u64 = 4096;
 pub(super) const HEADER_POSITIONS: [u64; 2] = [0, PAGE];
-pub(super) const END_MARK_POSITION: u64 = PAGE + SECTOR;
+const END_MARK_POSITION: u64 = PAGE + SECTOR;
 const END_MARK_LEN: usize = 20;
 /// A round takes at most this fraction of a file, and the rest of its last page.
 pub(super) const ROUNDS_PER_FILE_MIN: u64 = 8;
@@ -69,12 +72,23 @@ pub(super) struct FileHeader {
 }
 
 impl FileHeader {
-    pub(super) fn encode(&self) -> Bytes {
+    /// A page that begins with the header.
+    pub(super) fn encode(&self) -> Vec<u8> {
         let mut body = BytesMut::new();
         body.put_u64(self.generation);
         body.put_u64(self.salt);
         body.put_u64(self.file_bytes);
-        encode_envelope(MAGIC, VERSION, &body)
+        let mut page = encode_envelope(MAGIC, VERSION, &body).to_vec();
+        page.resize(PAGE as usize, 0);
+        page
+    }
+
+    /// The file's second page, with an end mark for this round.
+    pub(super) fn encode_with_end_mark(&self, sequence: u64) -> Vec<u8> {
+        let mut page = self.encode();
+        page[(END_MARK_POSITION - PAGE) as usize..][..END_MARK_LEN]
+            .copy_from_slice(&encode_end_mark(self.salt, sequence));
+        page
     }
 
     fn decode(bytes: &[u8]) -> Result<FileHeader, MalformedData> {
@@ -141,6 +155,13 @@ pub(super) fn position_after(position: u64, len: usize) -> u64 {
     (position + len as u64).next_multiple_of(PAGE)
 }
 
+/// Adds the record that says how many earlier rounds are under way.
+pub(super) fn note_overlap(round: &mut Vec<u8>, earlier_rounds: u64) {
+    round.put_bytes(0, RECORD_HEADER_LEN - 12);
+    round.put_u64(earlier_rounds);
+    round.put_u32(0);
+}
+
 /// Completes a round that consists of space for its header and of records, and pads it to the end of its last page.
 pub(super) fn complete_round(round: &mut Vec<u8>, salt: u64, sequence: u64, position: u64) {
     let padded_len = (position_after(position, round.len()) - position) as usize;
@@ -159,7 +180,7 @@ pub(super) fn complete_round(round: &mut Vec<u8>, salt: u64, sequence: u64, posi
     round.resize(padded_len, 0);
 }
 
-pub(super) fn encode_end_mark(salt: u64, sequence: u64) -> Vec<u8> {
+fn encode_end_mark(salt: u64, sequence: u64) -> Vec<u8> {
     let fields = [salt.to_be_bytes(), sequence.to_be_bytes()].concat();
     [&crc32c::crc32c(&fields).to_be_bytes()[..], &fields].concat()
 }
@@ -174,11 +195,15 @@ fn decode_end_mark(bytes: &[u8], salt: u64) -> Option<u64> {
 #[derive(Debug, Default)]
 pub(super) struct FileContent {
     generation: u64,
-    /// The sequence numbers of the first and the last valid round.
-    sequences: Option<(u64, u64)>,
+    /// The sequence numbers of the valid rounds.
+    sequences: Vec<u64>,
+    /// Whether an invalid round lies before the first valid one.
+    begins_with_gap: bool,
+    /// The file shows that the rounds below this sequence number were synced.
+    synced_below: u64,
     records: Vec<Record>,
-    /// Something is invalid that an interrupted write cannot explain.
-    pub(super) is_damaged: bool,
+    /// A part of the file is missing or unreadable.
+    is_damaged: bool,
 }
 
 impl FileContent {
@@ -194,23 +219,22 @@ impl FileContent {
         let marked = decode_end_mark(file.get(END_MARK_POSITION, END_MARK_LEN)?, header.salt);
         let mut content = FileContent {
             generation: header.generation,
-            is_damaged: file.file_len < header.file_bytes,
+            synced_below: marked.map_or(0, |it| it.saturating_add(1)),
             ..FileContent::default()
         };
-        let (mut position, mut expected) = (FIRST_ROUND_POSITION, FIRST_ROUND_POSITION);
+        let mut position = FIRST_ROUND_POSITION;
         while position < file.file_len {
             let len = round_len(file.get(position, ROUND_HEADER_LEN)?, header).unwrap_or(0);
             let Ok(sequence) = content.add_round(file.get(position, len)?) else {
                 position += SECTOR;
                 continue;
             };
-            // A round is written only after the one before it has been synced.
-            content.is_damaged |= position != expected;
-            content.sequences = Some((content.sequences.map_or(sequence, |it| it.0), sequence));
+            content.begins_with_gap |=
+                content.sequences.is_empty() && position != FIRST_ROUND_POSITION;
+            content.sequences.push(sequence);
             position = (position + len as u64).next_multiple_of(SECTOR);
-            expected = position;
         }
-        content.is_damaged |= file.has_lost_bytes || marked > content.sequences.map(|it| it.1);
+        content.is_damaged = file.has_lost_bytes || file.file_len < header.file_bytes;
         Ok(content)
     }
 
@@ -230,13 +254,16 @@ impl FileContent {
         if crc32c::crc32c(&round[4..]) != crc {
             return Err(MalformedData);
         }
-        let mut rest = records;
+        let (mut rest, mut overlapped) = (records, 0);
         while !rest.is_empty() {
             let record = Record::decode(&mut rest)?;
-            if !record.header.identity.topic_id.is_nil() {
+            if record.header.identity.topic_id.is_nil() {
+                overlapped = record.header.next_index.0.max(overlapped);
+            } else {
                 self.records.push(record);
             }
         }
+        self.synced_below = sequence.saturating_sub(overlapped).max(self.synced_below);
         Ok(sequence)
     }
 }
@@ -262,15 +289,20 @@ impl WalContent {
     pub(super) fn of(mut files: [FileContent; 2]) -> WalContent {
         files.sort_by_key(|it| it.generation);
         let [mut earlier, later] = files;
+        let mut valid = earlier.sequences.iter().chain(&later.sequences).peekable();
         // The later file is begun only after a round in the earlier one.
-        let follows = later.sequences.is_none_or(|(first, _)| {
-            let last = earlier.sequences.map(|it| it.1);
-            last.is_some_and(|last| last.checked_add(1) == Some(first))
-        });
+        let lacks_first = earlier.begins_with_gap || earlier.sequences.is_empty();
+        let mut first_missing = valid
+            .peek()
+            .map_or(0, |it| it.saturating_sub(lacks_first.into()));
+        while valid.next() == Some(&first_missing) {
+            first_missing += 1;
+        }
+        let lacks_synced = first_missing < earlier.synced_below.max(later.synced_below);
         earlier.records.extend(later.records);
         WalContent {
             records: earlier.records,
-            is_damaged: earlier.is_damaged || later.is_damaged || !follows,
+            is_damaged: earlier.is_damaged || later.is_damaged || lacks_synced,
         }
     }
 }
@@ -288,12 +320,17 @@ mod tests {
 
     /// A file with one round for each sequence number. A round takes one page.
     fn file(generation: u64, sequences: std::ops::Range<u64>) -> Vec<u8> {
+        overlapping(generation, sequences, 0)
+    }
+
+    /// The same, where each round has begun while this many earlier ones were under way.
+    fn overlapping(generation: u64, sequences: std::ops::Range<u64>, overlap: u64) -> Vec<u8> {
         let mut file = vec![0; FILE_BYTES];
-        write(&mut file, generation, sequences);
+        write(&mut file, generation, sequences, overlap);
         file
     }
 
-    fn write(file: &mut [u8], generation: u64, sequences: std::ops::Range<u64>) {
+    fn write(file: &mut [u8], generation: u64, sequences: std::ops::Range<u64>, overlap: u64) {
         let header = FileHeader {
             generation,
             salt: 1_000 + generation,
@@ -322,6 +359,9 @@ mod tests {
             record.encode_to(&mut round);
             assert_eq!(round.len(), ROUND_HEADER_LEN + RECORD_HEADER_LEN);
             round.put_bytes(9, 600);
+            if overlap > 0 {
+                note_overlap(&mut round, overlap);
+            }
             let next = position_after(position, round.len());
             complete_round(&mut round, header.salt, sequence, position);
             put(position, &round);
@@ -360,7 +400,7 @@ mod tests {
     #[test]
     fn rounds_of_an_earlier_generation_are_ignored() {
         let mut reused = file(1, 0..12);
-        write(&mut reused, 3, 14..15);
+        write(&mut reused, 3, 14..15, 0);
         assert_eq!(read([&reused, &file(2, 12..14)]), (vec![12, 13, 14], false));
     }
 
@@ -403,6 +443,20 @@ mod tests {
         assert_eq!(read([&damaged(2), &file(2, 3..4)]), (vec![0, 1, 3], true));
         let only = with_damaged_round(file(1, 0..1), 0);
         assert_eq!(read([&only, &file(2, 1..2)]), (vec![1], true));
+    }
+
+    #[test]
+    fn an_invalid_round_is_a_torn_write_only_if_all_later_ones_overlap_it() {
+        for round in 0..6 {
+            let torn = with_damaged_round(overlapping(1, 10..16, 2), round);
+            assert_eq!(read([&torn, &file(2, 0..0)]).1, round < 3, "round {round}");
+            assert_eq!(
+                read([&torn, &overlapping(2, 16..17, 2)]).1,
+                round < 4,
+                "round {round}"
+            );
+            assert!(read([&torn, &file(2, 16..17)]).1, "round {round}");
+        }
     }
 
     #[test]

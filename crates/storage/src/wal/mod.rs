@@ -12,15 +12,19 @@
 //! the disk is nearly full, appends sync their own segments, as they do before the WAL has been created.
 //!
 //! In reading order: the [`format`] of the files, the [`files`] in the directory, the [`queue`] of records for the next round,
-//! the [`checkpoint`] thread, and the [`replay`]. `write_path/logging.rs` decides which appends use the WAL.
+//! the threads that write the [`rounds`] and how those [`overlap`], the [`checkpoint`] thread, and the [`replay`].
+//! `write_path/backlog.rs` decides which appends use the WAL.
 
 pub(crate) mod checkpoint;
 pub(crate) mod files;
 mod format;
+mod overlap;
 mod queue;
 pub(crate) mod replay;
+pub(crate) mod rounds;
 mod window;
 
 pub(crate) use format::RecordHeader;
-pub(crate) use queue::Wal;
+pub use overlap::WAL_ROUNDS_MAX;
+pub(crate) use queue::{Wal, WalPlace};
 pub use queue::{WalOptions, WalStats};

@@ -4,22 +4,24 @@
 //! belong to the current file, so it is sealed only while there are none, and it always has space for a whole round.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_platform::disk::{DiskFile, is_resource_exhausted};
 use ottla_platform::work::Notifier;
 use parking_lot::{Condvar, Mutex};
 
 use super::checkpoint::Checkpointer;
+use super::files::WalHandles;
 use super::format::{
-    END_MARK_POSITION, FIRST_ROUND_POSITION, FileHeader, PAGE, RECORD_HEADER_LEN, ROUND_HEADER_LEN,
-    ROUNDS_PER_FILE_MIN, RecordHeader, complete_round, encode_end_mark, position_after,
+    FIRST_ROUND_POSITION, FileHeader, PAGE, RECORD_HEADER_LEN, ROUND_HEADER_LEN,
+    ROUNDS_PER_FILE_MIN, RecordHeader, note_overlap, position_after,
 };
+use super::overlap::{RoundOrder, WAL_ROUNDS_MAX};
+use super::rounds::{Round, RoundThreads};
 use crate::log::LogShared;
 use crate::tail::UnwrittenFrame;
+use crate::write_path::notify_with_others;
 use crate::{LogIndex, PartitionIdentity};
 
 const FILE_BYTES_MIN: u64 = 4 * PAGE;
@@ -82,6 +84,9 @@ pub(crate) struct Wal {
     /// Syncs that the WAL would have saved.
     pub(super) small_syncs: AtomicU64,
     pub(super) state: Mutex<WalState>,
+    /// A copy of the state's number, for readers that hold a log's lock.
+    synced_rounds: AtomicU64,
+    pub(crate) round_notifiers: [Arc<Notifier>; WAL_ROUNDS_MAX],
     /// Notified when a checkpoint is complete, or cannot continue.
     pub(super) checkpoint_ended: Condvar,
     /// Held during a step of the checkpoint thread. Taken before the lock of a log.
@@ -94,11 +99,13 @@ pub(crate) struct Wal {
 pub(super) struct WalState {
     /// The next round: empty, or space for its header followed by records.
     queued: Vec<u8>,
+    /// The logs with records in it, and when it began, on the monotonic clock.
+    queued_logs: Vec<Arc<LogShared>>,
+    queued_at: Duration,
     /// The buffer of the last round.
     unused_buffer: Vec<u8>,
-    /// A round for which a file system that copies on write had no space.
-    unwritten: Option<Round>,
-    next_sequence: u64,
+    order: RoundOrder<RoundWaiters>,
+    pub(super) threads: RoundThreads,
     /// Set if the end mark is behind the synced rounds.
     unmarked: Option<UnmarkedRounds>,
     current: Option<WalFile>,
@@ -119,8 +126,10 @@ pub(super) struct WalState {
 
 /// A file in one generation.
 pub(super) struct WalFile {
-    pub(super) file: Arc<dyn DiskFile>,
+    pub(super) handles: WalHandles,
     pub(super) header: FileHeader,
+    /// The sequence number after that of its last round.
+    pub(super) rounds_end: u64,
     /// Where the next round begins.
     pub(super) position: u64,
     /// Records of earlier generations may remain between `position` and this one.
@@ -132,13 +141,20 @@ pub(super) struct WalFile {
     pub(super) logs: BTreeMap<PartitionIdentity, (Arc<LogShared>, LogIndex)>,
 }
 
-/// Bytes for the flusher to write and sync.
-struct Round {
-    file: Arc<dyn DiskFile>,
-    position: u64,
-    bytes: Vec<u8>,
-    salt: u64,
-    sequence: u64,
+/// Where a log's last record is. The default is for a log without records.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct WalPlace {
+    /// The generation of the file.
+    generation: u64,
+    /// The record is durable when this many rounds are synced.
+    pub(crate) rounds: u64,
+}
+
+/// What waits for a round.
+struct RoundWaiters {
+    logs: Vec<Arc<LogShared>>,
+    /// The salt of the file that then needs an end mark.
+    unmarked_salt: Option<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -157,6 +173,8 @@ impl Wal {
             is_active: AtomicBool::new(false),
             small_syncs: AtomicU64::new(0),
             state: Mutex::default(),
+            synced_rounds: AtomicU64::new(0),
+            round_notifiers: Default::default(),
             checkpoint_ended: Condvar::new(),
             checkpointer: Mutex::default(),
             notifier: Arc::default(),
@@ -188,30 +206,42 @@ impl Wal {
         self.options.file_bytes() / ROUNDS_PER_FILE_MIN
     }
 
-    /// Queues a log's frames from `first_index` on for the next round. `generation` is that of the file with the log's
-    /// previous record. Returns the generation of this one, or `None` if there is no space.
+    /// Queues a log's frames from `first_index` on for the next round. `previous` is the place of the log's previous
+    /// record. Returns the place of this one, or `None` if there is no space.
     pub(crate) fn add<'a>(
         &self,
-        (log, generation): (&Arc<LogShared>, u64),
+        (log, previous): (&Arc<LogShared>, WalPlace),
         first_index: LogIndex,
         record: RecordHeader,
         frames: impl Iterator<Item = &'a UnwrittenFrame>,
-    ) -> Option<u64> {
+    ) -> Option<WalPlace> {
         let state = &mut *self.state.lock();
         let start = state.queued.len().max(ROUND_HEADER_LEN);
         let end = start + RECORD_HEADER_LEN + record.len as usize;
-        let fits = end as u64 <= self.round_bytes_max() && self.is_active();
+        // The record of an overlap may follow.
+        let fits = (end + RECORD_HEADER_LEN) as u64 <= self.round_bytes_max() && self.is_active();
         let Some(current) = state.current.as_mut().filter(|_| fits) else {
             state.stats.overflows += 1;
             return None;
         };
-        if current.header.generation != generation {
+        let place = WalPlace {
+            generation: current.header.generation,
+            rounds: state.order.next_sequence() + 1,
+        };
+        if place.generation != previous.generation {
             let entry = current.logs.entry(log.identity);
             entry.or_insert_with(|| (Arc::clone(log), first_index));
+        }
+        if place != previous {
+            state.queued_logs.push(Arc::clone(log));
         }
         if current.begun_at.is_none() {
             current.begun_at = Some(log.dir.clock.monotonic());
             self.notifier.notify();
+        }
+        if state.queued.is_empty() {
+            state.queued_at = log.dir.clock.monotonic();
+            self.wake_for_round(state);
         }
         state.queued.resize(start, 0);
         record.encode_to(&mut state.queued);
@@ -221,103 +251,113 @@ impl Wal {
             state.queued.extend_from_slice(&frame.frame.payload);
         }
         assert_eq!(state.queued.len(), end, "the record has its stated length");
-        Some(current.header.generation)
+        Some(place)
     }
 
-    /// Writes and syncs all queued records. Returns whether there were any. Only the flusher calls this.
-    ///
-    /// # Errors
-    /// The disk fails or is full. In the latter case, the next call tries again.
-    pub(crate) fn flush(&self, now: Duration) -> io::Result<bool> {
-        let unwritten = self.state.lock().unwritten.take();
-        let retried = unwritten.map(|round| self.write(round, now)).transpose()?;
-        let marked = self.write_end_mark(now)?;
-        let written = self.take_round().map(|round| self.write(round, now));
-        let written = written.transpose()?;
-        if let Some(file) = marked.filter(|_| written.is_none()) {
-            file.sync_data()?;
-        }
-        Ok(written.or(retried).is_some())
-    }
-
-    /// When the flusher has to write the end mark, on the monotonic clock.
-    pub(crate) fn end_mark_due_at(&self) -> Option<Duration> {
-        Some(self.state.lock().unmarked?.due_at)
-    }
-
-    /// Writes the end mark if it is due, and returns its file. A sealed file needs none, because the first round of the
-    /// other file shows where it ends.
-    fn write_end_mark(&self, now: Duration) -> io::Result<Option<Arc<dyn DiskFile>>> {
-        let mut state = self.state.lock();
-        let Some(rounds) = state.unmarked.take_if(|it| it.due_at <= now) else {
-            return Ok(None);
-        };
-        let Some(current) = state
-            .current
-            .as_ref()
-            .filter(|it| it.header.salt == rounds.salt)
-        else {
-            return Ok(None);
-        };
-        let file = Arc::clone(&current.file);
-        drop(state);
-        match file.write_all_at(
-            &encode_end_mark(rounds.salt, rounds.sequence),
-            END_MARK_POSITION,
-        ) {
-            Err(error) if is_resource_exhausted(&error) => Ok(None),
-            result => result.map(|()| Some(file)),
+    /// Wakes a thread for the queued round, unless that has to wait for a busy one.
+    pub(super) fn wake_for_round(&self, state: &WalState) {
+        let may_begin = state.order.may_begin(state.threads.busy());
+        if let Some(number) = state.threads.first_idle().filter(|_| may_begin) {
+            notify_with_others(&self.round_notifiers[number]);
         }
     }
 
-    fn take_round(&self) -> Option<Round> {
-        let mut state = self.state.lock();
-        if state.queued.is_empty() {
+    /// Takes the queued records for an idle thread, if a round may begin. An end mark that is due gets a round even
+    /// without records.
+    pub(super) fn begin_round(
+        &self,
+        state: &mut WalState,
+        thread: usize,
+        now: Duration,
+    ) -> Option<Round> {
+        if !state.order.may_begin(state.threads.busy()) {
+            return None;
+        }
+        let (due, current) = (
+            state.unmarked.take_if(|it| it.due_at <= now),
+            state.current.as_mut()?,
+        );
+        // A sealed file needs no end mark, because the rounds of the other file show where it ends.
+        let due = due.filter(|it| it.salt == current.header.salt);
+        let has_queued = !state.queued.is_empty();
+        if !has_queued && due.is_none() {
             return None;
         }
         let next = std::mem::take(&mut state.unused_buffer);
         let mut bytes = std::mem::replace(&mut state.queued, next);
-        let sequence = state.next_sequence;
-        state.next_sequence += 1;
-        let current = state.current.as_mut();
-        let current = current.expect("records are queued only for a current file");
-        let (file, salt) = (Arc::clone(&current.file), current.header.salt);
-        let position = current.position;
-        current.position = position_after(position, bytes.len());
-        let is_full = current.position + self.round_bytes_max() > current.header.file_bytes;
-        if is_full || state.is_seal_requested {
+        bytes.resize(bytes.len().max(ROUND_HEADER_LEN), 0);
+        let sequence = state.order.next_sequence();
+        if sequence > state.order.synced() {
+            note_overlap(&mut bytes, sequence - state.order.synced());
+        }
+        let (header, position) = (current.header, current.position);
+        state.order.begin(RoundWaiters {
+            logs: std::mem::take(&mut state.queued_logs),
+            unmarked_salt: has_queued.then_some(header.salt),
+        });
+        (current.position, current.rounds_end) =
+            (position_after(position, bytes.len()), sequence + 1);
+        let file = Arc::clone(&current.handles.for_rounds[thread]);
+        if current.position + self.round_bytes_max() > header.file_bytes || state.is_seal_requested
+        {
             state.seal();
             self.notifier.notify();
         }
-        drop(state);
-        complete_round(&mut bytes, salt, sequence, position);
         Some(Round {
             file,
             position,
             bytes,
-            salt,
+            end_mark: due.map(|it| header.encode_with_end_mark(it.sequence)),
+            salt: header.salt,
             sequence,
+            begun_at: now,
         })
     }
 
-    fn write(&self, mut round: Round, now: Duration) -> io::Result<()> {
-        if let Err(error) = round.file.write_all_at(&round.bytes, round.position) {
-            self.state.lock().unwritten = Some(round);
-            return Err(error);
+    /// The sync of a round has succeeded. Returns the logs whose records are durable from now on.
+    pub(super) fn end_round(
+        &self,
+        mut round: Round,
+        now: Duration,
+    ) -> impl Iterator<Item = Arc<LogShared>> + use<> {
+        let state = &mut *self.state.lock();
+        let (first, took) = (state.order.synced(), now.saturating_sub(round.begun_at));
+        let synced = state.order.end(round.sequence, took);
+        self.synced_rounds
+            .fetch_max(state.order.synced(), Ordering::Release);
+        for (waiters, sequence) in synced.iter().zip(first..) {
+            if let Some(salt) = waiters.unmarked_salt {
+                let due_at = state.end_mark_due_at().unwrap_or(now + END_MARK_DELAY);
+                state.unmarked = Some(UnmarkedRounds {
+                    salt,
+                    sequence,
+                    due_at,
+                });
+            }
         }
-        round.file.sync_data()?;
-        let mut state = self.state.lock();
-        state.unmarked = Some(UnmarkedRounds {
-            salt: round.salt,
-            sequence: round.sequence,
-            due_at: state.unmarked.map_or(now + END_MARK_DELAY, |it| it.due_at),
-        });
         state.stats.written_bytes += round.bytes.len() as u64;
         if round.bytes.capacity() <= BUFFER_BYTES_KEPT {
             round.bytes.clear();
             state.unused_buffer = round.bytes;
         }
-        Ok(())
+        synced.into_iter().flat_map(|it| it.logs)
+    }
+
+    /// The rounds below this sequence number are synced.
+    pub(crate) fn synced_rounds(&self) -> u64 {
+        self.synced_rounds.load(Ordering::Acquire)
+    }
+
+    /// Whether a round has failed for lack of space, and waits.
+    pub(crate) fn lacks_space(&self) -> bool {
+        self.state.lock().threads.lack_space()
+    }
+
+    /// Since when the rounds have made no progress; `None` if there are none.
+    pub(crate) fn waiting_since(&self) -> Option<Duration> {
+        let state = self.state.lock();
+        let queued_at = (!state.queued.is_empty()).then_some(state.queued_at);
+        state.threads.waiting_since().or(queued_at)
     }
 
     pub(crate) fn stats(&self) -> WalStats {
@@ -331,12 +371,13 @@ impl Wal {
         }
     }
 
-    /// Ends the checkpoint thread. The files stay as they are.
+    /// Ends the threads, after the queued round. The files stay as they are.
     pub(crate) fn stop(&self) {
         self.set_active(false);
         self.state.lock().is_stopped = true;
         self.checkpoint_ended.notify_all();
         self.notifier.notify();
+        self.round_notifiers.iter().for_each(|it| it.notify());
     }
 
     /// Drops the logs and files after the threads have ended. The logs refer to the directory, which would never be freed.
@@ -363,19 +404,15 @@ impl WalState {
     }
 
     /// Takes a file without rounds into use.
-    pub(super) fn add_empty(
-        &mut self,
-        file: Arc<dyn DiskFile>,
-        header: FileHeader,
-        stale_end: u64,
-    ) {
+    pub(super) fn add_empty(&mut self, handles: WalHandles, header: FileHeader, stale_end: u64) {
         let place = match self.current {
             Some(_) => &mut self.spare,
             None => &mut self.current,
         };
         *place = Some(WalFile {
-            file,
+            handles,
             header,
+            rounds_end: 0,
             position: FIRST_ROUND_POSITION,
             stale_end,
             begun_at: None,
@@ -391,7 +428,7 @@ impl WalState {
             } else {
                 sealed.position
             };
-            self.add_empty(sealed.file, header, stale_end);
+            self.add_empty(sealed.handles, header, stale_end);
             self.stats.checkpoints += 1;
             self.is_checkpoint_awaited = false;
         }
@@ -411,7 +448,13 @@ impl WalState {
         };
         current.begun_at = Some(now);
         self.queued.resize(ROUND_HEADER_LEN, 0);
+        self.queued_at = now;
         true
+    }
+
+    /// When a round has to write the end mark, on the monotonic clock.
+    pub(super) fn end_mark_due_at(&self) -> Option<Duration> {
+        Some(self.unmarked?.due_at)
     }
 
     /// Whether somebody waits for the checkpoint, or its file will soon be needed.
@@ -431,7 +474,7 @@ impl WalState {
         Some(self.current.as_ref()?.begun_at? + FILE_AGE_MAX)
     }
 
-    /// Seals the current file, which has records. Returns false if the flusher has to write a round first, and will seal it then.
+    /// Seals the current file, which has records. Returns false if a round is queued, which seals it when it begins.
     pub(super) fn seal_soon(&mut self) -> bool {
         self.is_seal_requested = true;
         if self.queued.is_empty() {

@@ -2,10 +2,9 @@
 //! last round, so that all submissions share its cost. Submissions made during a round are part of
 //! the next one.
 //!
-//! A round first writes and syncs the WAL, and calls back the logs that need nothing else. Then it writes the journal
-//! (votes, and the durable indexes reached by the *previous* round), syncs the files, and calls the remaining callbacks,
-//! log by log in the order of submission. A vote or a round of the WAL that cannot be written for lack of space is
-//! retried, and delays the submissions after it. A few logs with large appends are left to the [syncers](super::syncers).
+//! A round writes the journal (votes, and the durable indexes reached by the *previous* round), syncs the files, and calls
+//! the logs back. A vote that cannot be written for lack of space is retried, and delays the submissions after it. A few
+//! logs with large appends are left to the [syncers](super::syncers).
 
 use std::io;
 use std::sync::Arc;
@@ -22,13 +21,19 @@ use crate::dir::DirShared;
 
 /// One iteration of the flusher's thread.
 pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
+    let (backlog, is_writing) = (
+        dir.backlog_bytes.load(Ordering::Relaxed),
+        dir.writer.waiting_since().is_some(),
+    );
+    let pause = dir
+        .gathering
+        .lock()
+        .pause(backlog, is_writing, dir.clock.monotonic());
+    if pause.is_some() && dir.has_threads() {
+        return WorkerAction::Wait(pause);
+    }
     flush_pending(dir);
     let next = dir.timers.lock().iter().map(|(due, _)| *due).min();
-    let end_mark = dir
-        .wal
-        .end_mark_due_at()
-        .filter(|_| dir.check().is_ok() && !dir.flusher.lacks_space());
-    let next = next.into_iter().chain(end_mark).min();
     let now = dir.clock.monotonic();
     let timer = next.map(|due| due.saturating_sub(now));
     let retry = dir.flusher.lacks_space().then_some(RETRY);
@@ -42,75 +47,46 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
         dir.flusher.retry();
     }
     let (logs, started) = (dir.flusher.take(), dir.clock.monotonic());
-    let has_logs = !logs.is_empty();
-    if has_logs {
-        dir.flusher.record_progress(started);
+    if logs.is_empty() {
+        return false;
     }
+    dir.flusher.record_progress(started);
     let works = logs.into_iter().filter_map(|log| log.begin_flush(started));
     let mut works: Vec<FlushWork> = works.collect();
     dir.syncers.take_large(&mut works, started);
-    // After the submissions were taken, so that the round has the records of all of them.
-    let logged = dir.check().and_then(|()| dir.wal.flush(started));
-    let wal_lacks_space = logged.as_ref().is_err_and(is_resource_exhausted);
-    if let Some(error) = logged.as_ref().err().filter(|_| !wal_lacks_space) {
-        dir.fail("cannot write the write-ahead log", error);
-    }
-    let wal_syncs = usize::from(logged.unwrap_or(false));
-    if !has_logs {
-        return wal_syncs > 0;
-    }
-    let has_works = !works.is_empty();
-    let (mut ended, mut others) = (dir.clock.monotonic(), Vec::new());
-    for work in works {
-        if work.needs_only_wal() {
-            end(dir, work, wal_lacks_space, false);
-        } else {
-            others.push(work);
-        }
-    }
-    let mut synced = wal_syncs;
-    if !others.is_empty() {
-        let (count, synced_at) = sync_and_finish(dir, others, wal_lacks_space);
-        (synced, ended) = (synced + count, synced_at);
-    }
-    if has_works || synced > 0 {
-        record_round(dir, synced, started, ended);
+    if !works.is_empty() {
+        sync_and_finish(dir, works, started);
     }
     dir.flusher.end_round(&*dir.clock);
     true
 }
 
-/// Syncs the files and votes of some logs, and calls their callbacks. Returns the number of syncs, and when they ended.
-pub(super) fn sync_and_finish(
-    dir: &DirShared,
-    works: Vec<FlushWork>,
-    wal_lacks_space: bool,
-) -> (usize, Duration) {
+/// Syncs the files and votes of some logs, and calls their callbacks.
+pub(super) fn sync_and_finish(dir: &DirShared, works: Vec<FlushWork>, started: Duration) {
     let (count, journal_lacks_space) = sync_files(dir, &works).unwrap_or_else(|error| {
         dir.fail("flush", &error);
         (0, false)
     });
     let ended = dir.clock.monotonic();
     dir.full.fetch_or(journal_lacks_space, Ordering::Relaxed);
-    let small_syncs = works.iter().filter(|work| work.is_small_sync).count();
-    dir.wal.count_small_syncs(small_syncs as u64);
+    let small_writes: usize = works.iter().map(|work| work.small_writes).sum();
+    dir.wal.count_small_syncs(small_writes as u64);
+    if works.iter().filter(|work| work.has_backlog).count() > 1 {
+        let backlog = dir.backlog_bytes.load(Ordering::Relaxed);
+        dir.gathering.lock().begin(backlog, started, ended);
+    }
     for work in works {
-        end(dir, work, wal_lacks_space, journal_lacks_space);
+        if work.has_vote && journal_lacks_space {
+            work.retry_later(dir);
+        } else {
+            work.finish(dir);
+        }
     }
-    (count, ended)
-}
-
-fn end(dir: &DirShared, work: FlushWork, wal_lacks_space: bool, journal_lacks_space: bool) {
-    if work.has_vote && journal_lacks_space || work.has_logged && wal_lacks_space {
-        dir.full.store(true, Ordering::Relaxed);
-        work.retry_later(dir);
-    } else {
-        work.finish(dir);
-    }
+    record_round(dir, count, started, ended);
 }
 
 /// A round has made this many syncs between these times.
-pub(super) fn record_round(dir: &DirShared, synced: usize, started: Duration, ended: Duration) {
+pub(crate) fn record_round(dir: &DirShared, synced: usize, started: Duration, ended: Duration) {
     dir.counters
         .record_flush(synced, ended.saturating_sub(started));
     if synced > 0 {

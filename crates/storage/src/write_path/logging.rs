@@ -1,4 +1,4 @@
-//! Decides which frames are copied to the directory's [WAL](crate::wal), and makes them durable in their segments later.
+//! Copies frames to the directory's [WAL](crate::wal), and makes them durable in their segments later.
 
 use std::io;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use ottla_platform::planted::PlantedBug;
 
+use super::backlog::Route;
 use crate::config::FlushPolicy;
 use crate::dir::DirShared;
 use crate::entry::EntryKind;
@@ -14,23 +15,23 @@ use crate::log::{LogInner, LogShared};
 use crate::tail::RecentEntry;
 use crate::wal::RecordHeader;
 
-/// A log that appends more than this for each flush round syncs its own segment, so that bulk data is written only once.
-/// At this size, the WAL still lowers the latency of a steady load. For batches of 64 KiB, it only costs throughput and CPU time.
-pub(super) const ROUND_BYTES_MAX: u64 = 32 << 10;
-/// Frames that are in the WAL are written to their segment when this many bytes have gathered.
-const DEFERRED_BYTES_MAX: u32 = 32 << 10;
+/// Frames that are in the WAL are written to their segment when this many bytes and frames have gathered ...
+const DEFERRED_BYTES_MIN: u32 = 32 << 10;
+const DEFERRED_FRAMES_MIN: usize = 16;
+/// ... or this many bytes in fewer frames.
+const DEFERRED_BYTES_MAX: u32 = 256 << 10;
 
 impl LogShared {
-    /// Whether the log's small appends belong in the WAL. The metadata stays out, so that a damaged WAL cannot affect it.
+    /// Whether the log's appends belong in the WAL. The metadata stays out, so that a damaged WAL cannot affect it.
     pub(super) fn may_use_wal(&self, inner: &LogInner) -> bool {
         inner.config.flush == FlushPolicy::Fsync
-            && inner.writes.appends_little()
+            && inner.writes.backlog.route == Route::Wal
             && !self.identity.is_metadata()
             && !PlantedBug::AckBeforeFsync.is_active()
     }
 
-    /// Copies the new frames to the WAL, if they belong there. Returns whether the next flush round makes all frames
-    /// durable without another sync of the log's own files.
+    /// Copies the new frames to the WAL, if they belong there. Returns whether all frames become durable without
+    /// another sync of the log's own files.
     pub(super) fn copy_to_wal(self: &Arc<Self>, inner: &mut LogInner) -> bool {
         let (first_index, next_index) = (inner.writes.secured_index(), inner.derived.next_index());
         if first_index >= next_index {
@@ -64,11 +65,11 @@ impl LogShared {
             next_index,
             len: active.len - first.position,
         };
-        let (log, frames) = ((self, inner.writes.wal_generation), frames().map(|it| it.1));
-        let Some(generation) = self.dir.wal.add(log, first_index, record, frames) else {
+        let (log, frames) = ((self, inner.writes.wal_place), frames().map(|it| it.1));
+        let Some(place) = self.dir.wal.add(log, first_index, record, frames) else {
             return false;
         };
-        inner.writes.wal_generation = generation;
+        inner.writes.wal_place = place;
         inner.writes.logged_index = next_index;
         if inner.may_defer_write() {
             inner.tail.detach_from(first_index);
@@ -79,7 +80,7 @@ impl LogShared {
 
 impl LogInner {
     /// Whether frames that are in the WAL may be acknowledged before they are written to their segment: its creation is
-    /// durable after the next round, and it has space for them even if the disk becomes full.
+    /// durable after the requested syncs, and it has space for them even if the disk becomes full.
     pub(super) fn may_defer_write(&self) -> bool {
         let active = self.segments.last().expect("a log always has a segment");
         self.writes.awaiting_write.is_empty()
@@ -91,7 +92,10 @@ impl LogInner {
     /// Whether enough frames have gathered for a write.
     pub(super) fn is_deferred_write_due(&self) -> bool {
         let active = self.segments.last().expect("a log always has a segment");
-        active.len - active.written >= DEFERRED_BYTES_MAX || self.tail.has_many_unwritten()
+        let bytes = active.len - active.written;
+        bytes >= DEFERRED_BYTES_MAX
+            || bytes >= DEFERRED_BYTES_MIN && self.tail.unwritten().len() >= DEFERRED_FRAMES_MIN
+            || self.tail.has_many_unwritten()
     }
 }
 

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use ottla_platform::disk::DiskFile;
 
-use super::logging::ROUND_BYTES_MAX;
-use super::submit::Submission;
+use super::backlog::{LogBacklog, Route};
+use super::callbacks::Submission;
 use super::write_work::SegmentRoll;
 use crate::LogIndex;
+use crate::wal::WalPlace;
 
 /// What a frame has passed on its way to the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,10 +90,16 @@ pub(crate) struct WriteProgress {
     pub(super) flusher: WorkerState,
     /// Submissions whose frames are not written yet.
     pub(super) awaiting_write: VecDeque<Submission>,
-    /// Submissions that wait for the next flush round.
+    /// Submissions that wait for a sync, or for earlier ones.
     pub(super) awaiting_flush: VecDeque<Submission>,
-    /// Submissions of the current flush round. Later ones are called back after them.
-    pub(super) in_flush: usize,
+    /// A thread is calling callbacks, which later ones must not overtake.
+    pub(super) is_calling_back: bool,
+    /// The numbers of the log's last flush rounds that were requested, have begun and have ended. One runs at a time.
+    pub(super) flushes_requested: u64,
+    pub(super) flushes_begun: u64,
+    pub(super) flushes_ended: u64,
+    /// The next flush round saves the vote.
+    pub(super) has_unsaved_vote: bool,
     /// Segments to be created before the frames in them are written.
     pub(crate) rolls: VecDeque<SegmentRoll>,
     /// The first index of the first segment that the writer is creating now.
@@ -120,15 +127,16 @@ pub(crate) struct WriteProgress {
     pub(super) sync_requested_index: LogIndex,
     /// The index after the last frame that was copied to the WAL.
     pub(crate) logged_index: LogIndex,
-    /// The generation of the WAL file with that frame, or 0.
-    pub(super) wal_generation: u64,
-    /// Bytes appended since the log's last flush round began, and before that round.
-    pub(crate) round_bytes: u64,
-    pub(super) previous_round_bytes: u64,
+    /// Where that frame is.
+    pub(super) wal_place: WalPlace,
+    /// Bytes appended since the last submission.
+    pub(crate) unsubmitted_bytes: u64,
+    pub(super) backlog: LogBacklog,
     /// How often the log was truncated or replaced.
     resets: u64,
-    /// Under asynchronous flush, records appended since the last sync was requested.
+    /// Under asynchronous flush, records and bytes appended since the last sync was requested.
     pub(crate) unsynced_records: u64,
+    pub(crate) unsynced_bytes: u64,
     pub(super) has_flush_timer: bool,
     /// Time of the last update in the journal.
     pub(super) journaled_at: Duration,
@@ -154,6 +162,7 @@ impl WriteProgress {
     pub(crate) fn reset(&mut self, next_index: LogIndex) {
         *self = WriteProgress {
             journaled_at: self.journaled_at,
+            is_calling_back: self.is_calling_back,
             logged_index: self.logged_index.min(next_index),
             resets: self.resets + 1,
             ..WriteProgress::durable_to(next_index)
@@ -183,7 +192,7 @@ impl WriteProgress {
         self.rolling_at.or(queued).unwrap_or(LogIndex::MAX)
     }
 
-    /// Frames below this index survive a power cut after the next flush round.
+    /// Frames below this index survive a power cut after the requested syncs.
     pub(super) fn secured_index(&self) -> LogIndex {
         let in_segments = self.durable_index.max(self.sync_requested_index);
         in_segments.max(self.logged_index)
@@ -199,29 +208,15 @@ impl WriteProgress {
         self.is_deleted || self.durable_index >= next_index
     }
 
-    /// Whether the log has large appends, and its next round needs only a sync of its own files.
-    pub(super) fn suits_syncer(&self) -> bool {
-        let mut submissions = self.awaiting_flush.iter();
-        self.appends_much()
-            && self.is_sync_requested
-            && !submissions.any(|it| it.is_vote || it.is_logged)
-    }
-
     /// Whether a log with large appends can go back to a syncer, because no other thread has work for it.
     pub(super) fn may_return_to_syncer(&self) -> bool {
-        let is_unclaimed =
-            [self.writer, self.flusher] == [WorkerState::Idle; 2] && self.in_flush == 0;
+        let is_unclaimed = [self.writer, self.flusher] == [WorkerState::Idle; 2];
         self.was_with_syncer && is_unclaimed && self.appends_much()
     }
 
     /// The simulator's appends are all small, so they count as large there in order to test the syncers.
-    fn appends_much(&self) -> bool {
-        !self.appends_little() || cfg!(ottla_sim)
-    }
-
-    /// Whether the log appends so little for each flush round that a sync of its own costs more than a copy.
-    pub(super) fn appends_little(&self) -> bool {
-        self.round_bytes.max(self.previous_round_bytes) <= ROUND_BYTES_MAX
+    pub(super) fn appends_much(&self) -> bool {
+        self.backlog.route == Route::Syncer || cfg!(ottla_sim)
     }
 
     /// Begins a sync of the dirty files on another thread than the flusher, if the log needs one. They stay dirty

@@ -5,29 +5,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
-use smallvec::SmallVec;
 
+use super::callbacks::Submission;
+use super::progress::WriteProgress;
 use super::together::notify_with_others;
 use super::writer::write_inline;
-use crate::LogIndex;
+use crate::config::FlushPolicy;
 use crate::dir::IoDriver;
 use crate::log::{CompletionCallback, LogInner, LogShared};
 
 /// Most frames and bytes that the appending thread writes itself.
 const INLINE_WRITE_FRAMES: usize = 16;
 const INLINE_WRITE_BYTES: u32 = 80 << 10;
-
-/// A request to be called back once everything appended before it is written and, if required, synced.
-pub(super) struct Submission {
-    /// The callback is called when frames below this index are done.
-    pub(super) next_index: LogIndex,
-    pub(super) is_vote: bool,
-    /// Its frames need no sync of the log's own files, because they are in the WAL.
-    pub(super) is_logged: bool,
-    pub(super) done: CompletionCallback,
-}
-
-pub(super) type Submissions = SmallVec<[Submission; 1]>;
 
 impl LogShared {
     /// Writes everything appended so far, then calls `done`.
@@ -57,22 +46,28 @@ impl LogShared {
             drop(inner);
             return done(Err(error));
         }
-        let submission = Submission {
+        let bytes = self.add_to_backlog(&mut inner.writes);
+        let is_logged = self.copy_to_wal(&mut inner);
+        let mut submission = Submission {
             next_index: inner.derived.next_index(),
+            bytes,
             is_vote,
-            is_logged: self.copy_to_wal(&mut inner),
+            wal_rounds: is_logged.then_some(inner.writes.wal_place.rounds),
+            flush_rounds: 0,
             done,
         };
-        if submission.is_logged && inner.may_defer_write() {
+        if is_logged && !is_vote && inner.may_defer_write() {
+            submission.flush_rounds = inner.writes.flushes_requested;
             inner.writes.awaiting_flush.push_back(submission);
             if inner.is_deferred_write_due() {
                 self.queue_write(&mut inner);
             }
-            return self.queue_round(inner);
+            return self.call_back(inner);
         }
-        let needs_own_sync = !submission.is_logged && !is_vote;
+        let waits_for_sync = inner.config.flush == FlushPolicy::Fsync;
+        let needs_own_sync = waits_for_sync && !is_logged && !is_vote;
         inner.writes.awaiting_write.push_back(submission);
-        if inner.writes.is_with_syncer {
+        if waits_for_sync && inner.writes.is_with_syncer {
             inner.writes.is_write_left_to_syncer |= inner.writes.writer.request();
             return;
         }
@@ -108,43 +103,28 @@ impl LogShared {
     }
 
     /// Has the next flush round sync what the log has written.
-    pub(crate) fn queue_flush(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
-        let writes = &mut inner.writes;
-        writes.unsynced_records = 0;
+    pub(crate) fn queue_flush(self: &Arc<Self>, writes: &mut WriteProgress) {
+        (writes.unsynced_records, writes.unsynced_bytes) = (0, 0);
         writes.is_sync_requested = true;
         writes.sync_requested_index = writes.written_index;
-        self.queue_round(inner);
+        self.queue_round(writes);
     }
 
-    /// Adds the log to the flusher's queue unless it is there already. Unlocks first, as the flusher needs the lock.
-    pub(super) fn queue_round(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
-        if inner.writes.is_with_syncer {
-            inner.writes.is_round_left_to_syncer |= inner.writes.flusher.request();
-        } else if inner.writes.flusher.request() {
-            drop(inner);
+    /// Adds the log to the flusher's queue unless it is there already.
+    pub(super) fn queue_round(self: &Arc<Self>, writes: &mut WriteProgress) {
+        writes.flushes_requested = writes.flushes_begun + 1;
+        if writes.is_with_syncer {
+            writes.is_round_left_to_syncer |= writes.flusher.request();
+        } else if writes.flusher.request() {
             self.dir.flusher.push_with_others(Arc::clone(self));
         }
     }
 
     /// Called by the timer: syncs what was written.
     pub(crate) fn flush_now(self: &Arc<Self>) {
-        let mut inner = self.inner.lock();
-        inner.writes.has_flush_timer = false;
-        self.queue_flush(inner);
-    }
-
-    /// Fails all pending submissions, because the directory failed or the log was deleted.
-    pub(crate) fn fail_submissions(&self) {
-        let mut inner = self.inner.lock();
-        let later = std::mem::take(&mut inner.writes.awaiting_write);
-        let mut all = std::mem::take(&mut inner.writes.awaiting_flush);
-        all.extend(later);
-        drop(inner);
-        self.progress.notify_all();
-        for submission in all {
-            let error = self.dir.check().err().unwrap_or_else(log_closed_error);
-            (submission.done)(Err(error));
-        }
+        let writes = &mut self.inner.lock().writes;
+        writes.has_flush_timer = false;
+        self.queue_flush(writes);
     }
 
     /// Waits until everything appended is written and, if required, synced in the segments or in the WAL.
@@ -170,7 +150,8 @@ impl LogShared {
                 self.dir.run_pending();
                 inner = self.inner.lock();
             }
-            if inner.writes.is_out_of_space() {
+            let waits_for_wal = inner.writes.wal_place.rounds > self.dir.wal.synced_rounds();
+            if inner.writes.is_out_of_space() || waits_for_wal && self.dir.wal.lacks_space() {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             if has_threads {
@@ -213,12 +194,11 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::config::FlushPolicy;
     use crate::tail::UnwrittenFrame;
     use crate::testing::batch;
     use crate::{
-        DirectoryMeta, Log, LogConfig, LogDir, LogDirOptions, OnCorruption, PartitionIdentity,
-        WalOptions,
+        DirectoryMeta, Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption,
+        PartitionIdentity, WalOptions,
     };
 
     /// A log with this flush policy.
@@ -294,6 +274,18 @@ mod tests {
     }
 
     #[test]
+    fn asynchronous_writes_do_not_wait_for_the_syncer() {
+        let (dir, log) = log(FlushPolicy::Async);
+        dir.shared.syncers.start();
+        assert!(write(&log).load(Ordering::SeqCst));
+        log.shared.flush_now();
+        crate::write_path::flusher::flush_pending(&dir.shared);
+        assert!(log.shared.inner.lock().writes.is_with_syncer);
+        assert!(write(&log).load(Ordering::SeqCst));
+        dir.run_pending();
+    }
+
+    #[test]
     fn a_closed_segment_keeps_no_memory_for_index_entries() {
         let (dir, log) = log(FlushPolicy::Async);
         log.set_config(LogConfig {
@@ -345,8 +337,6 @@ mod tests {
         let called = write(&log);
         assert!(!called.load(Ordering::SeqCst));
         under_way.finish(&dir.shared);
-        assert!(!called.load(Ordering::SeqCst));
-        dir.run_pending();
         assert!(called.load(Ordering::SeqCst));
         assert!(write(&log).load(Ordering::SeqCst));
     }

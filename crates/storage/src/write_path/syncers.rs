@@ -6,9 +6,10 @@
 //!
 //! What a log appends during its sync is written by the same thread afterward, all at once. So writes of different logs overlap
 //! too, and the page cache can use larger groups of pages. After a pause, such a log goes straight back to a syncer, so that the
-//! appending thread can read the next requests instead of writing.
+//! appending thread can read the next requests instead of writing. Under asynchronous flush, a syncer only syncs, because the
+//! writes must not wait for that.
 //!
-//! The flusher begins no work for a log while a syncer has it, so its callbacks stay in order.
+//! The flusher begins no work for a log while a syncer has it, so its rounds run one at a time.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use ottla_platform::work::{Notifier, WorkerAction};
 use parking_lot::Mutex;
 
 use super::flush_work::FlushWork;
-use super::flusher::{record_round, sync_and_finish};
+use super::flusher::sync_and_finish;
 use super::writer::write_log;
 use crate::dir::DirShared;
 use crate::log::{LogInner, LogShared};
@@ -68,7 +69,7 @@ impl Syncers {
 
     /// Takes the work of the logs with large appends out of a round, if there is an idle thread for each.
     pub(super) fn take_large(&self, works: &mut Vec<FlushWork>, now: Duration) {
-        let count = works.iter().filter(|it| it.is_large).count();
+        let count = works.iter().filter(|it| it.suits_syncer).count();
         if count == 0 {
             return;
         }
@@ -78,7 +79,7 @@ impl Syncers {
         }
         let threads = state.jobs.iter_mut().zip(&self.notifiers);
         let idle = threads.filter(|(job, _)| job.is_none());
-        for (work, (job, notifier)) in works.extract_if(.., |it| it.is_large).zip(idle) {
+        for (work, (job, notifier)) in works.extract_if(.., |it| it.suits_syncer).zip(idle) {
             let log = Arc::clone(&work.log);
             let mut inner = log.inner.lock();
             (inner.writes.is_with_syncer, inner.writes.was_with_syncer) = (true, true);
@@ -138,8 +139,7 @@ fn run_job(dir: &DirShared, number: usize) -> bool {
     };
     loop {
         if let Some(work) = work {
-            let (synced, ended) = sync_and_finish(dir, vec![work], false);
-            record_round(dir, synced, begun_at, ended);
+            sync_and_finish(dir, vec![work], begun_at);
         }
         let Some(next) = continue_log(dir, &log) else {
             dir.syncers.state.lock().jobs[number] = None;
@@ -163,7 +163,7 @@ fn continue_log(dir: &DirShared, log: &Arc<LogShared>) -> Option<FlushWork> {
     }
     let mut inner = log.inner.lock();
     let is_round_due = take(&mut inner.writes.is_round_left_to_syncer);
-    if is_round_due && inner.writes.suits_syncer() {
+    if is_round_due && inner.suits_syncer() {
         return Some(log.take_flush_work(&mut inner, dir.clock.monotonic()));
     }
     inner.writes.is_with_syncer = false;

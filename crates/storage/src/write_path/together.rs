@@ -1,6 +1,6 @@
 //! Lets the submissions of one request share a flush round.
 //!
-//! The flusher would otherwise start with the first partition of a request, and sync many small rounds, each padded to a
+//! The thread that syncs would otherwise start with the first partition of a request, and sync many small rounds, each padded to a
 //! page of the WAL.
 
 use std::cell::RefCell;
@@ -12,11 +12,11 @@ use smallvec::SmallVec;
 type Notifiers = SmallVec<[Arc<Notifier>; 2]>;
 
 thread_local! {
-    /// The flushers and syncers to wake, while this thread is in [`submit_together`].
+    /// The threads to wake, while this thread is in [`submit_together`].
     static POSTPONED: RefCell<Option<Notifiers>> = const { RefCell::new(None) };
 }
 
-/// Runs `submit`, and wakes the flushers for its submissions only afterwards. It must not wait for them.
+/// Runs `submit`, and wakes the threads that sync its submissions only afterwards. It must not wait for them.
 pub fn submit_together<T>(submit: impl FnOnce() -> T) -> T {
     let outer = POSTPONED.replace(Some(Notifiers::new()));
     let result = submit();
@@ -27,7 +27,7 @@ pub fn submit_together<T>(submit: impl FnOnce() -> T) -> T {
 }
 
 /// Wakes a thread now, or at the end of [`submit_together`].
-pub(super) fn notify_with_others(notifier: &Arc<Notifier>) {
+pub(crate) fn notify_with_others(notifier: &Arc<Notifier>) {
     if !postpone(notifier) {
         notifier.notify();
     }

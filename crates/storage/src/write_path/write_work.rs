@@ -9,11 +9,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::disk::DiskFile;
 use ottla_platform::planted::PlantedBug;
-use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 
+use super::callbacks::{Submission, Submissions};
 use super::progress::WorkerState;
-use super::submit::Submissions;
 use crate::LogIndex;
 use crate::config::FlushPolicy;
 use crate::log::{LogInner, LogShared};
@@ -25,6 +24,9 @@ use crate::transactions::ABORTED_TXN_LEN;
 
 /// Most index entries kept in memory before they are written.
 const INDEX_ENTRIES_PENDING: usize = 256;
+/// Under asynchronous flush, a log is synced in the background after this many bytes. A sync of a whole segment would
+/// occupy the disk for seconds, and the file system holds up some writes meanwhile.
+const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
 
 /// The files that a write has changed.
 pub(super) type WrittenFiles = SmallVec<[Arc<dyn DiskFile>; 1]>;
@@ -126,49 +128,45 @@ impl LogShared {
             .awaiting_write
             .partition_point(|submission| submission.next_index <= work.next_index);
         let ready = writes.awaiting_write.drain(..written).collect();
-        let done = self.advance_submissions(inner, ready, work.rolls > 0);
+        self.advance_submissions(&mut inner, ready, work.rolls > 0);
+        self.call_back(inner);
         self.progress.notify_all();
-        done.into_iter()
-            .for_each(|submission| (submission.done)(Ok(())));
     }
 
-    /// Decides whether the written data is synced now. Returns the submissions that need not wait
-    /// for it.
+    /// Decides whether the written data is synced now, and whether its submissions wait for that.
     fn advance_submissions(
         self: &Arc<Self>,
-        mut inner: MutexGuard<'_, LogInner>,
+        inner: &mut LogInner,
         ready: Submissions,
         rolled: bool,
-    ) -> Submissions {
+    ) {
         let LogInner {
             config,
             writes,
             derived,
             ..
-        } = &mut *inner;
+        } = inner;
+        let has_vote = ready.iter().any(|submission| submission.is_vote);
         let is_async = config.flush == FlushPolicy::Async || PlantedBug::AckBeforeFsync.is_active();
         let skips_sync = is_async
-            && writes.awaiting_flush.is_empty()
-            && writes.in_flush == 0
-            && !ready.iter().any(|submission| submission.is_vote)
+            && !has_vote
             // A replica that forgot a membership would be elected by the former voters, beside the real leader.
             && derived.memberships.last().is_none_or(|(id, _)| id.index < writes.durable_index)
             // Files and objects are deleted on the strength of the remote list.
             && derived.last_remote_change.is_none_or(|index| index < writes.durable_index);
-        if !skips_sync {
-            let any = !ready.is_empty();
-            let needs_sync = rolled || ready.iter().any(|submission| !submission.is_logged);
-            writes.awaiting_flush.extend(ready);
-            if needs_sync {
-                self.queue_flush(inner);
-            } else if any {
-                self.queue_round(inner);
-            }
-            return Submissions::new();
-        }
-        if rolled || writes.unsynced_records >= config.flush_messages {
-            self.queue_flush(inner);
-        } else if config.flush_ms < u64::MAX
+        let is_due = if skips_sync {
+            writes.unsynced_records >= config.flush_messages
+                || writes.unsynced_bytes >= UNSYNCED_BYTES_MAX
+        } else {
+            ready.iter().any(|it| it.wal_rounds.is_none())
+        };
+        writes.has_unsaved_vote |= has_vote;
+        if rolled || is_due {
+            self.queue_flush(writes);
+        } else if has_vote {
+            self.queue_round(writes);
+        } else if skips_sync
+            && config.flush_ms < u64::MAX
             && !writes.has_flush_timer
             && !writes.dirty.files.is_empty()
         {
@@ -177,7 +175,15 @@ impl LogShared {
             self.dir.timers.lock().push((due, Arc::downgrade(self)));
             self.dir.flusher.notify();
         }
-        ready
+        let flush_rounds = if skips_sync {
+            0
+        } else {
+            writes.flushes_requested
+        };
+        let waiting = ready
+            .into_iter()
+            .map(|it| Submission { flush_rounds, ..it });
+        writes.awaiting_flush.extend(waiting);
     }
 }
 

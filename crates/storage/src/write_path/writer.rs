@@ -30,7 +30,7 @@ const BLOCK_BYTES: u64 = 4096;
 /// The kernel is asked to write a segment to the disk in pieces of this size, so that a checkpoint has little left to sync.
 const WRITEBACK_BYTES: u64 = 256 << 10;
 /// Pause before a write is retried that failed for lack of space.
-pub(super) const RETRY: Duration = Duration::from_millis(100);
+pub(crate) const RETRY: Duration = Duration::from_millis(100);
 /// If a write by the appending thread took longer than this ...
 const SLOW_WRITE: Duration = Duration::from_millis(2);
 /// ... all writes are left to the writer for this long ...

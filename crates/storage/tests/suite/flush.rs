@@ -84,6 +84,17 @@ fn asynchronous_flush_syncs_closed_segments_and_idle_logs() {
 }
 
 #[test]
+fn asynchronous_flush_syncs_every_few_mebibytes() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&config());
+    for _ in 0..10 {
+        accepted(append(&log, batch(1, 900_000, NOW)));
+        commit(&harness, &log);
+    }
+    assert_eq!(rounds(&harness), 2);
+}
+
+#[test]
 fn a_log_can_be_switched_from_asynchronous_flush_to_fsync() {
     let harness = StorageHarness::new(1);
     let log = harness.log(&config());

@@ -150,7 +150,7 @@ fn a_log_with_large_appends_keeps_its_order_and_delays_no_other_log() {
     // Keeps the thread that has synced the large append inside its work.
     let (release, released) = mpsc::channel::<()>();
     let large = report("large");
-    accepted(append(&busy, batch(1, 100_000, NOW)));
+    accepted(append(&busy, batch(1, 200_000, NOW)));
     busy.submit(Box::new(move |result| {
         large(result);
         let _ = released.recv();

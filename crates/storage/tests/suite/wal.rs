@@ -146,8 +146,7 @@ fn a_large_append_is_written_only_to_its_segment() {
     let (harness, logs) = with_logs(1, WAL, 1);
     write_to_all(&harness, &logs, NOW);
     let before = harness.dir.stats().wal.written_bytes;
-    // A producer with `batch.size=65536` sends batches that are a little smaller than that.
-    accepted(append(&logs[0], batch(1, 60_000, NOW)));
+    accepted(append(&logs[0], batch(1, 200_000, NOW)));
     commit(&harness, &logs[0]);
     assert_eq!(harness.dir.stats().wal.written_bytes, before);
     let expected = contents(&logs);
@@ -247,7 +246,7 @@ fn a_replay_does_not_write_to_a_new_log_with_the_same_identity() {
     logs[0].delete().unwrap();
     drop(logs);
     let logs = open_logs(&harness, 1);
-    accepted(append(&logs[0], batch(1, 70_000, NOW)));
+    accepted(append(&logs[0], batch(1, 200_000, NOW)));
     commit(&harness, &logs[0]);
     let expected = contents(&logs);
     drop(logs);
@@ -418,13 +417,13 @@ fn a_damaged_last_round_is_noticed_once_it_is_half_a_second_old() {
     for _ in 0..13 {
         write_to_all(&harness, &logs, NOW);
     }
+    let last_page = 4096 + harness.dir.stats().wal.used_bytes;
     harness.clock.advance(Duration::from_millis(500));
     harness.run_until_idle();
-    let last_page = 4096 + harness.dir.stats().wal.used_bytes;
-    harness
-        .disk
-        .flip_bit(&wal_path(0), last_page + 100, 0)
-        .unwrap();
+    // The end mark has a round of its own, without records.
+    for page in [last_page, last_page + 4096] {
+        harness.disk.flip_bit(&wal_path(0), page + 100, 0).unwrap();
+    }
     drop(logs);
     let logs = open_logs(&harness.after_power_cut(), 1);
     assert_eq!(
@@ -433,4 +432,28 @@ fn a_damaged_last_round_is_noticed_once_it_is_half_a_second_old() {
         "each round has its own page"
     );
     assert!(logs[0].has_lost_frames_only_in_wal().unwrap());
+}
+
+#[test]
+fn logs_with_a_backlog_write_only_once_and_return_when_it_is_gone() {
+    let (harness, logs) = with_logs(2, WAL, 12);
+    let logged_by = |batches: usize| {
+        let before = harness.dir.stats().wal.written_bytes;
+        for log in std::iter::repeat_n(&logs, batches).flatten() {
+            accepted(append(log, batch(1, 15_000, NOW)));
+            log.submit(Box::new(|written| written.unwrap()));
+        }
+        harness.run_until_idle();
+        harness.dir.stats().wal.written_bytes - before
+    };
+    assert!(logged_by(5) > 0);
+    assert_eq!([logged_by(5), logged_by(1)], [0, 0]);
+    harness.clock.advance(Duration::from_millis(200));
+    assert!(logged_by(1) > 0);
+    let expected = contents(&logs);
+    drop(logs);
+    assert_eq!(
+        contents(&open_logs(&harness.after_power_cut(), 12)),
+        expected
+    );
 }

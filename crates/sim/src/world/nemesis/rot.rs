@@ -149,8 +149,8 @@ impl FaultScheduler {
     }
 }
 
-/// The positions of the rounds in the write-ahead log, oldest first, without the last one: damage there looks like a
-/// write that the crash interrupted. A round begins at a sector, with a checksum, the file's salt and its number.
+/// The positions of the rounds in the write-ahead log, oldest first, without those that overlap the last valid one or follow it:
+/// damage there looks like a write that the crash interrupted. A round begins at a sector, with a checksum, the file's salt and its number.
 pub(in crate::world) fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf, u64)> {
     let mut rounds = BTreeMap::new();
     for path in ["wal.0", "wal.1"].map(|name| Path::new(DATA_DIR).join(name)) {
@@ -162,8 +162,10 @@ pub(in crate::world) fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf,
             }
         }
     }
-    rounds.pop_last();
-    rounds.into_values().collect()
+    let count = rounds
+        .len()
+        .saturating_sub(2 * ottla_storage::WAL_ROUNDS_MAX);
+    rounds.into_values().take(count).collect()
 }
 
 fn files_in(disk: &SimDisk, directory: &Path, extensions: &[&str]) -> Vec<PathBuf> {
