@@ -11,6 +11,10 @@ use ottla_platform::{cgroup, process};
 use serde::Serialize;
 
 const SYNCS: usize = 100;
+/// A default producer has five batches of 16 KiB in flight for a partition.
+const DEFAULT_WINDOW_BYTES: f64 = 5.0 * 16.0 * 1024.0;
+/// The time of a request apart from its sync, on a local network.
+const ROUND_TRIP_MS: f64 = 0.3;
 const SYNCING_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -42,6 +46,8 @@ pub(super) struct DiskFacts {
     /// Of an append of 4 KiB with its sync.
     pub(super) sync_median_ms: Option<f64>,
     pub(super) sync_max_ms: Option<f64>,
+    /// What that sync time allows for one partition.
+    pub(super) default_producer_bytes_per_second: Option<u64>,
     /// Why syncs could not be measured.
     pub(super) sync_error: Option<String>,
 }
@@ -98,6 +104,8 @@ fn disk(path: &Path) -> io::Result<DiskFacts> {
             .ok()
             .map(|it| pick(it).as_secs_f64() * 1000.0)
     };
+    let sync_median_ms = ms(|sorted| sorted[sorted.len() / 2]);
+    let rate = |sync_ms| (DEFAULT_WINDOW_BYTES * 1000.0 / (sync_ms + ROUND_TRIP_MS)) as u64;
     Ok(DiskFacts {
         file_system: file_system(
             &fs::read_to_string("/proc/self/mounts").unwrap_or_default(),
@@ -107,7 +115,8 @@ fn disk(path: &Path) -> io::Result<DiskFacts> {
         free_bytes: RealDisk.free_bytes(&path)?,
         segments: directories.flatten().flatten().filter(is_segment).count() as u64,
         is_open_to_others: is_open_to_others(&path),
-        sync_median_ms: ms(|sorted| sorted[sorted.len() / 2]),
+        sync_median_ms,
+        default_producer_bytes_per_second: sync_median_ms.map(rate),
         sync_max_ms: ms(|sorted| sorted[sorted.len() - 1]),
         sync_error: syncs.as_ref().err().map(ToString::to_string),
         path,

@@ -218,6 +218,12 @@ fn lines(machine: &MachineFacts, cluster: Option<String>) -> Vec<String> {
                 format!("sync     {median:.2} ms median, {max:.2} ms maximum")
             }),
         );
+        lines.extend(disk.default_producer_bytes_per_second.map(|it| {
+            format!(
+                "produce  about {}/s to one partition with a producer's default settings",
+                size(it)
+            )
+        }));
     }
     lines.extend(
         machine
