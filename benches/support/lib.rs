@@ -5,3 +5,4 @@ pub mod memory;
 pub mod network;
 pub mod replicated_floor;
 pub mod served_floor;
+pub mod volume;

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use ottla_benches::volume::CloudVolume;
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_tests::folders::key_store;
 use ottla_tests::process::ResourceUsage;
@@ -28,6 +29,8 @@ pub(crate) struct ContenderBrokers {
     /// The security protocol that clients use, if not PLAINTEXT.
     protocol: Option<&'static str>,
     store: Option<TempDir>,
+    /// One for each broker, if the scenario has them. They are dropped after the brokers.
+    volumes: Vec<CloudVolume>,
 }
 
 /// The resource usage of brokers during a measurement.
@@ -52,6 +55,7 @@ impl ContenderBrokers {
                 peer: options.peer(),
                 protocol: None,
                 store: None,
+                volumes: Vec::new(),
             });
         };
         let mut settings = settings(contender, options.folder.as_deref());
@@ -85,32 +89,24 @@ impl ContenderBrokers {
                 options.kafka_store_plugin.as_ref(),
             );
         }
-        let count = scenario.brokers();
-        if count <= 1 {
-            let brokers = vec![BrokerProcess::start(kind, settings)?];
-            return Ok(ContenderBrokers {
-                brokers,
-                peer: None,
-                protocol,
-                store,
-            });
-        }
-        let settings = settings
-            .with("default.replication.factor", &count.to_string())
-            .with("auto.leader.rebalance.enable", "false");
-        // Several JVMs on a small machine do not finish compiling.
-        let cluster = if kind == BrokerKind::Kafka && !scenario.needs_processes() {
-            ClusterProcesses::start_kafka_in_one_process(count, settings)?
-        } else {
-            ClusterProcesses::start_kind(kind, count, settings)?
-        };
-        let brokers = cluster.into_brokers();
-        Ok(ContenderBrokers {
-            brokers,
+        let folder = options.folder.clone().unwrap_or_else(std::env::temp_dir);
+        let delays = (0..scenario.brokers()).filter_map(|_| scenario.sync_delay());
+        let volumes = delays.map(|delay| CloudVolume::create(&folder, delay));
+        let volumes: Vec<_> = volumes
+            .collect::<Result<_, _>>()
+            .map_err(|error| format!("cannot create a volume, which needs root: {error}"))?;
+        let started = ContenderBrokers {
+            brokers: start_processes(kind, scenario, &settings, &volumes)?,
             peer: None,
             protocol,
             store,
-        })
+            volumes,
+        };
+        let is_delayed = |it: &BrokerProcess| CloudVolume::delays(it.process_id());
+        if !started.volumes.is_empty() && !started.with_process().all(is_delayed) {
+            return Err("the syncs of a static program cannot be delayed: unset OTTLA_BIN, or use the program of `cargo build --release`".to_owned());
+        }
+        Ok(started)
     }
 
     /// Starts a broker of another build, or of this one.
@@ -126,6 +122,7 @@ impl ContenderBrokers {
             peer: None,
             protocol: None,
             store: None,
+            volumes: Vec::new(),
         })
     }
 
@@ -170,6 +167,13 @@ impl ContenderBrokers {
 
     pub(crate) fn store(&self) -> Option<&Path> {
         self.store.as_ref().map(TempDir::path)
+    }
+
+    /// The volume of the first broker.
+    pub(crate) fn volume(&self) -> Result<&CloudVolume, String> {
+        self.volumes
+            .first()
+            .ok_or_else(|| "the scenario has no volume".to_owned())
     }
 
     pub(crate) fn all(&self) -> &[BrokerProcess] {
@@ -256,6 +260,39 @@ impl ContenderBrokers {
         })
         .ok_or_else(|| format!("{topic} is not on all brokers after {REPLICATED_WITHIN:?}"))
     }
+}
+
+fn start_processes(
+    kind: BrokerKind,
+    scenario: VersusScenario,
+    settings: &BrokerSettings,
+    volumes: &[CloudVolume],
+) -> Result<Vec<BrokerProcess>, String> {
+    let count = scenario.brokers();
+    let of_broker = |index: usize| {
+        let mut own = settings.clone();
+        if let Some(volume) = volumes.get(index) {
+            own.launch.data = Some(volume.path().join("data"));
+            own.launch.environment.push(volume.preload());
+        }
+        own
+    };
+    if count <= 1 {
+        return Ok(vec![BrokerProcess::start(kind, of_broker(0))?]);
+    }
+    let all = Vec::from_iter((0..count).map(of_broker));
+    let by_id = move |id: usize| {
+        (all[id - 1].clone())
+            .with("default.replication.factor", &count.to_string())
+            .with("auto.leader.rebalance.enable", "false")
+    };
+    // Several JVMs on a small machine do not finish compiling.
+    let cluster = if kind == BrokerKind::Kafka && !scenario.needs_processes() {
+        ClusterProcesses::start_kafka_in_one_process(count, by_id)?
+    } else {
+        ClusterProcesses::start_brokers(kind, count, Box::new(by_id))?
+    };
+    Ok(cluster.into_brokers())
 }
 
 fn settings(contender: Contender, directory: Option<&Path>) -> BrokerSettings {

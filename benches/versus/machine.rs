@@ -44,15 +44,25 @@ fn first_value(path: &str, key: &str) -> String {
         .to_owned()
 }
 
-/// Syncs all file systems, and returns the bytes written so far to the device that holds a directory; `None` if the
-/// directory is not on a block device.
-pub(crate) fn disk_written_bytes(directory: &Path) -> Option<u64> {
+/// What a device has written since it appeared.
+#[derive(Clone, Copy)]
+pub(crate) struct DiskWrites {
+    pub(crate) bytes: u64,
+    pub(crate) requests: u64,
+}
+
+/// Syncs the file system of a directory, and returns the writes of its device; `None` if it is not on a block device.
+pub(crate) fn disk_writes(directory: &Path) -> Option<DiskWrites> {
     const SECTOR_BYTES: u64 = 512;
+    const WRITE_REQUESTS_FIELD: usize = 4;
     const WRITTEN_SECTORS_FIELD: usize = 6;
-    rustix::fs::sync();
+    rustix::fs::syncfs(std::fs::File::open(directory).ok()?).ok()?;
     let device = rustix::fs::stat(directory).ok()?.st_dev;
     let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
     let counters = std::fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/stat")).ok()?;
-    let sectors = counters.split_whitespace().nth(WRITTEN_SECTORS_FIELD)?;
-    Some(sectors.parse::<u64>().ok()? * SECTOR_BYTES)
+    let field = |number| counters.split_whitespace().nth(number)?.parse::<u64>().ok();
+    Some(DiskWrites {
+        bytes: field(WRITTEN_SECTORS_FIELD)? * SECTOR_BYTES,
+        requests: field(WRITE_REQUESTS_FIELD)?,
+    })
 }

@@ -1,5 +1,7 @@
 //! The names of the scenarios, and the brokers that each one needs. The measurements are in [`crate::scenarios`].
 
+use std::time::Duration;
+
 use clap::ValueEnum;
 
 /// A scenario. The order is that of the table; the comments are the titles there.
@@ -9,6 +11,31 @@ pub(crate) enum VersusScenario {
     Start,
     /// 1 KiB records in batches of 64 KiB to six partitions, and all of them read again
     Bulk,
+    /// Kafka's ProducerPerformance with its defaults: 1 KiB records to one partition
+    #[value(name = "default-1")]
+    Default1,
+    /// The same to 12 partitions
+    #[value(name = "default-12")]
+    Default12,
+    /// A cloud volume: batches of 16 KiB to one partition, five requests under way
+    #[value(name = "volume-1")]
+    Volume1,
+    /// A cloud volume: a default producer at full speed to 12 partitions
+    #[value(name = "volume-12")]
+    Volume12,
+    /// The same to 100 partitions
+    #[value(name = "volume-100")]
+    Volume100,
+    /// The same with batches of 64 KiB to six partitions
+    VolumeBulk,
+    /// A cloud volume: 5,000 records of 1 KiB a second, with keys, to 100 partitions
+    VolumeKeyed,
+    /// A cloud volume: 39 MiB/s to one partition, across the end of a segment
+    VolumeRoll,
+    /// Syncs of 4 ms: 2,000 records of 1 KiB a second from a producer that does not linger
+    SlowPaced,
+    /// Syncs of 4 ms: commits of offsets and of transactions, one at a time
+    SlowCommits,
     /// 100 B records in batches of 64 KiB to six partitions, and all of them read again
     Tiny,
     /// 1 KiB records of text in batches packed with lz4
@@ -73,6 +100,20 @@ pub(crate) enum VersusScenario {
     Cleaning,
     /// Three brokers, each with a replica of everything: 1 KiB records in batches of 64 KiB
     ClusterBulk,
+    /// Three brokers: Kafka's ProducerPerformance with its defaults to one partition
+    #[value(name = "cluster-default-1")]
+    ClusterDefault1,
+    /// The same to 12 partitions
+    #[value(name = "cluster-default-12")]
+    ClusterDefault12,
+    /// Three brokers with a cloud volume each, and syncs of 4 ms: batches of 16 KiB to one partition
+    #[value(name = "cluster-volume-1")]
+    ClusterVolume1,
+    /// Three brokers with a cloud volume each: a default producer at full speed to 12 partitions
+    #[value(name = "cluster-volume-12")]
+    ClusterVolume12,
+    /// Three brokers: 1 KiB records at several rates to 16 partitions, from Kafka's Java producer to a consumer group
+    Rates,
     /// Three brokers: one record a request, 3,000 a second
     ClusterPaced,
     /// Three brokers: 1,000 records a second from producer to consumer
@@ -125,6 +166,11 @@ impl VersusScenario {
     pub(crate) fn brokers(self) -> usize {
         match self {
             VersusScenario::ClusterBulk
+            | VersusScenario::ClusterDefault1
+            | VersusScenario::ClusterDefault12
+            | VersusScenario::ClusterVolume1
+            | VersusScenario::ClusterVolume12
+            | VersusScenario::Rates
             | VersusScenario::ClusterPaced
             | VersusScenario::ClusterEndToEnd
             | VersusScenario::ClusterPartitions
@@ -155,6 +201,23 @@ impl VersusScenario {
         )
     }
 
+    /// If each broker has a [cloud volume](ottla_benches::volume): how much longer its syncs take.
+    pub(crate) fn sync_delay(self) -> Option<Duration> {
+        match self {
+            Self::Volume1
+            | Self::Volume12
+            | Self::Volume100
+            | Self::VolumeBulk
+            | Self::VolumeKeyed
+            | Self::VolumeRoll
+            | Self::ClusterVolume12 => Some(Duration::from_millis(1)),
+            Self::SlowPaced | Self::SlowCommits | Self::ClusterVolume1 => {
+                Some(Duration::from_millis(4))
+            }
+            _ => None,
+        }
+    }
+
     /// The security protocol that clients use, if not PLAINTEXT.
     pub(crate) fn protocol(self) -> Option<&'static str> {
         matches!(self, VersusScenario::Tls | VersusScenario::Handshakes).then_some("SSL")
@@ -165,6 +228,8 @@ impl VersusScenario {
         matches!(
             self,
             Self::Bulk
+                | Self::Default1
+                | Self::Default12
                 | Self::Tiny
                 | Self::Lz4
                 | Self::Zstd

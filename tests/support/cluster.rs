@@ -49,10 +49,10 @@ impl ClusterProcesses {
     /// A node does not get ready.
     pub fn start_kafka_in_one_process(
         count: usize,
-        settings: BrokerSettings,
+        settings: impl Fn(usize) -> BrokerSettings + 'static,
     ) -> Result<ClusterProcesses, String> {
-        let settings = Box::new(move |_| settings.clone());
-        let mut cluster = ClusterProcesses::prepare_brokers(BrokerKind::Kafka, count, settings)?;
+        let mut cluster =
+            ClusterProcesses::prepare_brokers(BrokerKind::Kafka, count, Box::new(settings))?;
         let (first, others) = cluster
             .brokers
             .split_first_mut()
@@ -77,7 +77,11 @@ impl ClusterProcesses {
         ClusterProcesses::start_brokers(BrokerKind::Ottla, count, Box::new(settings))
     }
 
-    fn start_brokers(
+    /// Starts an empty cluster of either kind with settings by broker id.
+    ///
+    /// # Errors
+    /// A broker does not get ready.
+    pub fn start_brokers(
         kind: BrokerKind,
         count: usize,
         settings: SettingsById,

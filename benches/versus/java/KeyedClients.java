@@ -18,16 +18,15 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 /**
  * Kafka's producer and a member of a consumer group, with their default settings.
  *
- * <p>The arguments are the bootstrap servers, the topic, the records per second and their size. Each line of the input is a
- * number of records to send. The line that answers it has the microseconds from when each was due until it was consumed.
+ * <p>The arguments are the bootstrap servers, the topic and the size of the records. Each line of the input has a number of records
+ * to send and their rate per second. The line that answers it has the microseconds from when each was due until it was consumed.
  */
 public final class KeyedClients {
     private KeyedClients() {}
 
     public static void main(String[] arguments) throws Exception {
         String topic = arguments[1];
-        long intervalNanos = 1_000_000_000L / Integer.parseInt(arguments[2]);
-        int recordBytes = Integer.parseInt(arguments[3]);
+        int recordBytes = Integer.parseInt(arguments[2]);
         BlockingQueue<Long> latencies = new LinkedBlockingQueue<>();
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
         new Thread(() -> consume(arguments[0], topic, latencies)).start();
@@ -36,7 +35,8 @@ public final class KeyedClients {
         var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
         var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
-            int count = Integer.parseInt(line);
+            int count = Integer.parseInt(line.split(" ")[0]);
+            long intervalNanos = 1_000_000_000L / Integer.parseInt(line.split(" ")[1]);
             long begins = System.nanoTime();
             for (int number = 0; number < count; number++) {
                 long due = begins + number * intervalNanos;

@@ -46,7 +46,7 @@ impl KeyedClients {
                 &source.to_string_lossy(),
             )
             .args([bootstrap, TOPIC])
-            .args([load.per_second.to_string(), load.record_bytes.to_string()])
+            .arg(load.record_bytes.to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -93,7 +93,7 @@ impl JavaClients {
             self.process.stdin.as_mut().expect("it is piped"),
             String::new(),
         );
-        writeln!(input, "{}", load.records()).map_err(text)?;
+        writeln!(input, "{} {}", load.records(), load.per_second).map_err(text)?;
         if self.answers.read_line(&mut line).map_err(text)? == 0 {
             return Err("the Java clients have ended; their error is above".to_owned());
         }

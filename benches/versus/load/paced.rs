@@ -79,9 +79,20 @@ impl PacedLoad {
     /// Sends the records to an existing topic and returns their latencies. A value starts with the
     /// record's number.
     pub(crate) async fn send(self, client: &Client, topic: &str, schedule: Schedule) -> Latencies {
+        self.send_in_batches(client, topic, schedule, 1).await
+    }
+
+    /// The same, but the records that wait for a free request share a batch of up to this size.
+    pub(crate) async fn send_in_batches(
+        self,
+        client: &Client,
+        topic: &str,
+        schedule: Schedule,
+        batch_bytes: usize,
+    ) -> Latencies {
         let mut lanes: Vec<PacedProducer> = Vec::new();
         for partition in 0..self.partitions {
-            lanes.push(PacedProducer::start(client, partition));
+            lanes.push(PacedProducer::start(client, partition, batch_bytes));
         }
         let topic = topic.to_owned();
         let runtime = Handle::current();
@@ -122,9 +133,9 @@ struct PacedProducer {
 }
 
 impl PacedProducer {
-    fn start(client: &Client, partition: i32) -> PacedProducer {
+    fn start(client: &Client, partition: i32, batch_bytes: usize) -> PacedProducer {
         let config = ProducerConfig {
-            batch_bytes: 1,
+            batch_bytes,
             linger: Duration::ZERO,
             ..ProducerConfig::default()
         };

@@ -19,6 +19,8 @@ use crate::latencies::Latencies;
 pub(crate) const BATCH_BYTES: u64 = 170;
 /// This many records of 1 KiB fill a batch of 64 KiB.
 const FULL_BATCH_RECORDS: i32 = 63;
+/// The same for Kafka's default of 16 KiB.
+const DEFAULT_BATCH_RECORDS: i32 = 15;
 const IN_FLIGHT: usize = 5;
 pub(super) const PRODUCE_VERSION: i16 = 12;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -114,11 +116,21 @@ impl SmallBatchProducer {
 
     /// Sends about this many records of 1 KiB in full batches, and waits for the responses. Returns their exact number.
     pub(crate) async fn send_full_batches(&mut self, records: u64) -> Result<u64, String> {
-        let fill = |it: &mut Self| {
-            let batch = batch_of_many(it.stamp, &[b'v'; 1_024], FULL_BATCH_RECORDS);
-            it.put_batch(&batch, FULL_BATCH_RECORDS);
-        };
+        let fill = |it: &mut Self| it.fill_with_kibibytes(FULL_BATCH_RECORDS);
         self.send_while(|sent| sent < records, fill).await
+    }
+
+    /// Sends records of 1 KiB in full batches of the default size for this long. Returns their number.
+    pub(crate) async fn send_default_batches(&mut self, duration: Duration) -> Result<u64, String> {
+        let (begun, fill) = (Instant::now(), |it: &mut Self| {
+            it.fill_with_kibibytes(DEFAULT_BATCH_RECORDS)
+        });
+        self.send_while(|_| begun.elapsed() < duration, fill).await
+    }
+
+    fn fill_with_kibibytes(&mut self, records: i32) {
+        let batch = batch_of_many(self.stamp, &[b'v'; 1_024], records);
+        self.put_batch(&batch, records);
     }
 
     /// `continues` gets the number of records that this call has sent.

@@ -19,12 +19,12 @@ use crate::load::topics::{TOPIC, WARM_UP, create};
 pub(crate) const LZ4: Compression = Compression::Lz4;
 pub(crate) const ZSTD: Compression = Compression::Zstd;
 
-const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
+pub(super) const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
 const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
 const LIGHT_PART_OF_FLOOR: Figure = higher_is_better("the same with a minimal client");
 const SERVED_PART_OF_FLOOR: Figure = higher_is_better("the same for a minimal client and server");
 pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
-const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
+pub(super) const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
 const CONSUME_SPEED: Figure = higher_is_better("consume, MiB/s");
 const CONSUME_CPU: Figure = lower_is_better("consume, CPU s/GiB");

@@ -25,11 +25,15 @@ pub(super) fn add_paced_latencies(
     load: PacedLoad,
     watched: &MeasuredUsage,
 ) {
-    if watched.elapsed > load.duration.mul_f64(BEHIND_ABOVE) {
+    if has_fallen_behind(load, watched) {
         turn.extend([P50, P99, P999].map(|it| (it, FELL_BEHIND)));
     } else {
         add_latencies(turn, latencies);
     }
+}
+
+pub(super) fn has_fallen_behind(load: PacedLoad, watched: &MeasuredUsage) -> bool {
+    watched.elapsed > load.duration.mul_f64(BEHIND_ABOVE)
 }
 
 pub(super) fn mib(bytes: u64) -> f64 {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{
-    bulk, cleaning, cold, failover, group, handshakes, idle, leader_faults, paced, partitions,
-    queue, replicated, tiering, transactions, validation,
+    bulk, cleaning, cold, default_producer, failover, group, handshakes, idle, leader_faults,
+    paced, partitions, queue, replicated, tiering, transactions, validation, volume,
 };
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
@@ -18,6 +18,25 @@ pub(crate) async fn measure(
     match scenario {
         VersusScenario::Start => idle::start(brokers).await,
         VersusScenario::Bulk => bulk::beside_floor(brokers).await,
+        VersusScenario::Default1 | VersusScenario::ClusterDefault1 => {
+            default_producer::measure(brokers, 1).await
+        }
+        VersusScenario::Default12 | VersusScenario::ClusterDefault12 => {
+            default_producer::measure(brokers, 12).await
+        }
+        VersusScenario::Volume1 | VersusScenario::ClusterVolume1 => {
+            volume::one_partition(brokers).await
+        }
+        VersusScenario::Volume12 | VersusScenario::ClusterVolume12 => {
+            volume::full_speed(brokers, 12, 16 << 10).await
+        }
+        VersusScenario::Volume100 => volume::full_speed(brokers, 100, 16 << 10).await,
+        VersusScenario::VolumeBulk => volume::full_speed(brokers, 6, 64 << 10).await,
+        VersusScenario::VolumeKeyed => volume::keyed(brokers).await,
+        VersusScenario::VolumeRoll => volume::across_roll(brokers).await,
+        VersusScenario::SlowPaced => volume::paced(brokers).await,
+        VersusScenario::SlowCommits => volume::commits(brokers).await,
+        VersusScenario::Rates => replicated::rates(brokers).await,
         VersusScenario::Tls => bulk::kibibytes(brokers).await,
         VersusScenario::Handshakes => handshakes::measure(brokers).await,
         VersusScenario::Tiny => bulk::tiny(brokers).await,

@@ -15,7 +15,7 @@ use crate::load::paced::PacedLoad;
 use crate::load::paced_requests::PacedRequests;
 use crate::load::small_batches::{BATCH_BYTES, SmallBatchProducer};
 use crate::load::topics::{TOPIC, create};
-use crate::machine::disk_written_bytes;
+use crate::machine::disk_writes;
 
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU µs/record");
 const DISK: Figure = lower_is_better("written to the disk, bytes/record");
@@ -70,7 +70,7 @@ pub(crate) async fn small_batches(
     wait_for_segments(producer.records())?;
     let directory = brokers.all()[0].data_directory();
     let starts = end_offsets(&client, TOPIC, partitions).await;
-    let written_before = disk_written_bytes(&directory);
+    let written_before = disk_writes(&directory);
     producer.latencies = Latencies::default();
     let producing = async {
         let begun = Instant::now();
@@ -79,14 +79,16 @@ pub(crate) async fn small_batches(
         Ok(sent)
     };
     let ((sent, elapsed), watched) = brokers.measure(producing).await?;
-    let written = disk_written_bytes(&directory).zip(written_before);
+    let written = disk_writes(&directory).zip(written_before);
     let records = sent as f64;
     let mut turn = vec![
         (PRODUCE_RECORDS, records / elapsed.as_secs_f64()),
         (PRODUCE_CPU, cpu_micros(&watched, sent)),
     ];
     add_latencies(&mut turn, &mut producer.latencies);
-    turn.extend(written.map(|(after, before)| (DISK, (after - before) as f64 / records)));
+    turn.extend(
+        written.map(|(after, before)| (DISK, (after.bytes - before.bytes) as f64 / records)),
+    );
     turn.push((MEMORY, mib(watched.after.anonymous_bytes)));
 
     let ends = end_offsets(&client, TOPIC, partitions).await;

@@ -10,10 +10,10 @@ use ottla_client::cluster::TopicMetadata;
 use ottla_protocol::NodeId;
 
 use super::bulk::PRODUCE_RECORDS;
-use super::common_figures::add_paced_latencies;
+use super::common_figures::{add_paced_latencies, has_fallen_behind};
 use super::paced::{RECORD_CPU, cpu_micros};
 use crate::brokers::ContenderBrokers;
-use crate::figures::{Figure, MeasuredFigures, lower_is_better};
+use crate::figures::{FELL_BEHIND, Figure, MeasuredFigures, lower_is_better};
 use crate::load::keyed::KeyedClients;
 use crate::load::paced::PacedLoad;
 use crate::load::small_batches::{SmallBatchProducer, text};
@@ -21,6 +21,15 @@ use crate::load::topics::{TOPIC, create, wait_until};
 
 const TIMES_FLOOR: Figure = lower_is_better("CPU, times the floor");
 const CPU_WITHOUT_ONE: Figure = lower_is_better("CPU with one broker down, times that with three");
+
+/// The chart in the manual takes the rates from these labels.
+const RATES: [(u32, Figure); 5] = [
+    (1_000, lower_is_better("p99 at 1000 records/s, ms")),
+    (5_000, lower_is_better("p99 at 5000 records/s, ms")),
+    (10_000, lower_is_better("p99 at 10000 records/s, ms")),
+    (20_000, lower_is_better("p99 at 20000 records/s, ms")),
+    (40_000, lower_is_better("p99 at 40000 records/s, ms")),
+];
 
 const WARM_UP_STEP: Duration = Duration::from_secs(3);
 const MEASURED: Duration = Duration::from_secs(10);
@@ -55,6 +64,31 @@ pub(crate) async fn keyed_with_java(brokers: &ContenderBrokers) -> Result<Measur
     client.close();
     let mut clients = KeyedClients::java(&brokers.all()[0].bootstrap(), load)?;
     Ok(warmed_up(brokers, &mut clients, load).await?.1)
+}
+
+/// The time from Kafka's Java producer to a consumer group, at each of several rates.
+pub(crate) async fn rates(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
+    let at_rate = |per_second| PacedLoad {
+        per_second,
+        duration: MEASURED / 2,
+        ..keyed_load(16)
+    };
+    let (client, step) = (brokers.connect().await, at_rate(10_000).warm_up_step());
+    create(&client, TOPIC, step.partitions, &[]).await;
+    client.close();
+    let mut clients = KeyedClients::java(&brokers.all()[0].bootstrap(), step)?;
+    brokers
+        .warm_up(async || clients.send(step).await.map(|_| step.records()))
+        .await?;
+    let mut turn = MeasuredFigures::new();
+    for (rate, figure) in RATES {
+        let (mut latencies, watched) = brokers.measure(clients.send(at_rate(rate))).await?;
+        let p99 = latencies
+            .at_permille(990)
+            .filter(|_| !has_fallen_behind(at_rate(rate), &watched));
+        turn.push((figure, p99.unwrap_or(FELL_BEHIND)));
+    }
+    Ok(turn)
 }
 
 /// The keyed load before and after one broker has stopped.

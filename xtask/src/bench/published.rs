@@ -15,11 +15,12 @@ const PROGRAM_FILE: &str = "program.txt";
 
 const ALL: &str = "--contenders=kafka,kafka-fsync,ottla-async,ottla-fsync";
 const DEFAULTS: &str = "--contenders=kafka,ottla-fsync";
+const UNSYNCED: &str = "--contenders=kafka,ottla-async,ottla-fsync";
 const OTTLA: &str = "--contenders=ottla-fsync";
 const ONCE: &str = "--rounds=1";
 
 /// The scenarios of `versus`, each with its options. Scenarios that share a step take turns.
-const COMPARISONS: [(&str, &[&str]); 16] = [
+const COMPARISONS: [(&str, &[&str]); 22] = [
     ("start", &[DEFAULTS]),
     ("small-1000", &[DEFAULTS]),
     ("keyed-100", &[DEFAULTS]),
@@ -36,6 +37,12 @@ const COMPARISONS: [(&str, &[&str]); 16] = [
     ("queue", &[OTTLA]),
     ("cluster-bulk", &[DEFAULTS]),
     ("failover-20000", &[OTTLA, ONCE]),
+    ("default-1 default-12", &[UNSYNCED]),
+    ("rates", &[DEFAULTS]),
+    ("volume-1 slow-paced slow-commits", &[OTTLA]),
+    ("volume-12 volume-100", &[OTTLA]),
+    ("volume-roll", &[UNSYNCED]),
+    ("cluster-volume-1", &[OTTLA]),
 ];
 
 /// The other programs, with their arguments. Their output is kept as text.
@@ -82,7 +89,13 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
                 .args(scenarios.split(' '))
                 .args(options)
                 .args(&arguments.options);
-            shell::run(command.arg("--json").arg(file).env("OTTLA_BIN", &broker))?;
+            // The syncs of the static program cannot be delayed, so `versus` builds another one for a volume.
+            if scenarios.contains("volume") {
+                command.env_remove("OTTLA_BIN");
+            } else {
+                command.env("OTTLA_BIN", &broker);
+            }
+            shell::run(command.arg("--json").arg(file))?;
         }
     }
     for step in OTHERS {
