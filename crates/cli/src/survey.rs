@@ -104,7 +104,11 @@ impl SurveyArgs {
             let network = survey.networks.get(&it.broker.id);
             !it.is_fenced && network.is_some_and(|it| it.has_controller)
         };
-        let is_cut_off = survey.networks.values().any(|it| !it.has_controller);
+        // It may also have closed the connection before its own report, so those of the others count too.
+        let lacks_leaders = survey.partitions().any(|(_, it)| it.leader.is_none());
+        let mut networks = survey.networks.values();
+        let is_cut_off =
+            networks.any(|it| !it.has_controller || lacks_leaders && !it.broken.is_empty());
         if let Some(other) = survey
             .cluster
             .brokers

@@ -191,8 +191,7 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         limits.needs_majority &= !is_moving && !forced.contains(&name);
         if partition.leader.is_none() {
             offline.push(name.to_string());
-            // A broker that is cut off takes the replicas on the others for offline.
-            let has_log = |it: &NodeId| is_network_broken || !partition.offline.contains(it);
+            let has_log = |it: &NodeId| !partition.offline.contains(it);
             let present = partition.replicas.iter();
             let present = present.filter(|it| running.contains(it) && has_log(it));
             may_have_lost_replicas |= present.count() * 2 <= replicas;
@@ -214,13 +213,13 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                     "reads and writes fail because there is no leader for {}",
                     count(&offline)
                 ),
-                if may_have_lost_replicas {
+                if is_network_broken {
+                    REPAIR_NETWORK.to_owned()
+                } else if may_have_lost_replicas {
                     format!(
                         "{restart}. If replicas are permanently lost, `ottla recover partition --all --dry-run` shows \
                          what an unclean election would give up"
                     )
-                } else if is_network_broken {
-                    REPAIR_NETWORK.to_owned()
                 } else {
                     restart.to_owned()
                 },
