@@ -123,6 +123,12 @@ impl Statuses {
             .is_some_and(|(of, _)| *of != incarnation)
     }
 
+    /// Whether another peer has links, but none to this one.
+    pub(super) fn is_unreached(&self, node: NodeId) -> bool {
+        let mut others = self.peers.iter().filter(|(other, _)| **other != node);
+        others.any(|(_, (_, it))| !it.reaches.is_empty() && !it.reaches.contains(&node))
+    }
+
     /// Two of these peers that can connect only through this broker.
     pub(super) fn depending_on_relay(&self, alive: &[NodeId]) -> Option<(NodeId, NodeId)> {
         // Release 0.3.0 reports nothing, and uses no relay.

@@ -194,7 +194,7 @@ impl Cluster {
     }
 
     /// Sends this broker's status if it has changed, or to get that of a peer that cannot send its own. Also tests whether
-    /// large packets pass, if requests wait or another link has broken. Returns `None` if the peer has not responded in time.
+    /// large packets pass, if requests wait or another link of either broker has broken. Returns `None` if the peer has not responded in time.
     async fn send_status(
         &self,
         link: &PeerConnection,
@@ -210,7 +210,8 @@ impl Cluster {
         let is_due = sent_version != Some(self.statuses.lock().own().version)
             || examines && !self.is_alive(remote.node);
         let data = || self.endpoint.connection(remote.node, Channel::Data);
-        let mut probes = examines && data().is_some_and(|it| it.may_be_stuck());
+        let is_unreached = || self.statuses.lock().is_unreached(remote.node);
+        let mut probes = examines && (data().is_some_and(|it| it.may_be_stuck()) || is_unreached());
         if is_due {
             let status = self.statuses.lock().own().clone();
             let asked = link.request(
