@@ -18,8 +18,8 @@ use crate::world::trace;
 
 /// How long a new client may need for its work.
 const PROGRESS_MAX: Duration = Duration::from_secs(20);
-/// The session timeout, and a little more.
-const FENCED_AFTER_MS: u64 = 11_000;
+/// The time until all links of a broker are known to lose large packets, the session timeout, and a little more.
+const FENCED_AFTER_MS: u64 = 14_000;
 /// The elections that a partition may have because of a broker that comes and goes.
 const FLAPPING_ELECTIONS_MAX: i32 = 4;
 /// Part of the log line of a leader that has committed new voters. Keep it in step with that of replication.
