@@ -22,7 +22,7 @@ use crate::load::topics::{TOPIC, create, wait_until};
 const TIMES_FLOOR: Figure = lower_is_better("CPU, times the floor");
 const CPU_WITHOUT_ONE: Figure = lower_is_better("CPU with one broker down, times that with three");
 
-/// The chart in the manual takes the rates from these labels.
+/// The records per second, each with its figure.
 const RATES: [(u32, Figure); 5] = [
     (1_000, lower_is_better("p99 at 1000 records/s, ms")),
     (5_000, lower_is_better("p99 at 5000 records/s, ms")),
