@@ -63,6 +63,10 @@ impl CloudVolume {
         self.place.path().join("volume")
     }
 
+    pub fn sync_delay(&self) -> Duration {
+        self.sync_delay
+    }
+
     /// The environment variable that delays the syncs of a process.
     pub fn preload(&self) -> (String, String) {
         let library = self.place.path().join(LIBRARY);

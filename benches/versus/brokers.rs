@@ -31,6 +31,7 @@ pub(crate) struct ContenderBrokers {
     store: Option<TempDir>,
     /// One for each broker, if the scenario has them. They are dropped after the brokers.
     volumes: Vec<CloudVolume>,
+    contender: Contender,
 }
 
 /// The resource usage of brokers during a measurement.
@@ -56,6 +57,7 @@ impl ContenderBrokers {
                 protocol: None,
                 store: None,
                 volumes: Vec::new(),
+                contender,
             });
         };
         let mut settings = settings(contender, options.folder.as_deref());
@@ -101,6 +103,7 @@ impl ContenderBrokers {
             protocol,
             store,
             volumes,
+            contender,
         };
         let is_delayed = |it: &BrokerProcess| CloudVolume::delays(it.process_id());
         if !started.volumes.is_empty() && !started.with_process().all(is_delayed) {
@@ -123,6 +126,7 @@ impl ContenderBrokers {
             protocol: None,
             store: None,
             volumes: Vec::new(),
+            contender,
         })
     }
 
@@ -207,10 +211,15 @@ impl ContenderBrokers {
             .sum()
     }
 
+    /// Whether this is a single broker of this build with its defaults. Floors that take long are measured only beside that.
+    pub(crate) fn is_one_default_ottla(&self) -> bool {
+        self.contender == Contender::OttlaFsync && self.brokers.len() == 1
+    }
+
     /// Measures a floor on the brokers' disk, while they are paused.
     pub(crate) fn measure_floor(
         &self,
-        floor: fn(&Path) -> std::io::Result<f64>,
+        floor: impl FnOnce(&Path) -> std::io::Result<f64>,
     ) -> Result<f64, String> {
         let data = self.brokers.first().map(BrokerProcess::data_directory);
         let directory = data.as_deref().and_then(Path::parent);

@@ -20,7 +20,8 @@ pub(crate) const LZ4: Compression = Compression::Lz4;
 pub(crate) const ZSTD: Compression = Compression::Zstd;
 
 pub(super) const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
-const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
+pub(super) const FLOOR_SPEED: Figure = higher_is_better("a minimal server, MiB/s");
+pub(super) const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
 const LIGHT_PART_OF_FLOOR: Figure = higher_is_better("the same with a minimal client");
 const SERVED_PART_OF_FLOOR: Figure = higher_is_better("the same for a minimal client and server");
 pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");

@@ -1,9 +1,14 @@
 //! The first benchmark that a user runs: `kafka-producer-perf-test.sh` with its default settings.
 
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
 use ottla_benches::memory::touch_free_memory;
+use ottla_benches::minimal_broker::{FloorSync, MinimalBroker};
 use ottla_tests::compat::Toolchain;
 
-use super::bulk::{PRODUCE_CPU, PRODUCE_SPEED, cpu_per_gib};
+use super::bulk::{FLOOR_SPEED, PART_OF_FLOOR, PRODUCE_CPU, PRODUCE_SPEED, cpu_per_gib};
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
 use crate::load::bulk::BulkLoad;
@@ -33,10 +38,23 @@ pub(crate) async fn measure(
     touch_free_memory(bytes * replicas as u64);
     let running = async { tokio::task::block_in_place(|| run_tool(&bootstrap.to_string(), load)) };
     let (speed, watched) = brokers.measure(running).await?;
-    Ok(vec![
+    let mut turn = vec![
         (PRODUCE_SPEED, speed),
         (PRODUCE_CPU, cpu_per_gib(&watched, bytes)),
-    ])
+    ];
+    if brokers.is_one_default_ottla() {
+        let floor = brokers.measure_floor(|directory| floor(directory, load))?;
+        turn.extend([(FLOOR_SPEED, floor), (PART_OF_FLOOR, speed / floor)]);
+    }
+    Ok(turn)
+}
+
+/// The MiB/s of the same tool with a minimal server. On a disk with bandwidth to spare, a WAL is the fastest way.
+fn floor(directory: &Path, load: BulkLoad) -> io::Result<f64> {
+    let way = (FloorSync::Wal, Duration::ZERO);
+    let server = MinimalBroker::start(directory, (TOPIC, load.partitions), way)?;
+    touch_free_memory(load.records * load.record_bytes as u64);
+    run_tool(&server.address.to_string(), load).map_err(io::Error::other)
 }
 
 /// Returns the MiB/s that the tool reports. Blocks.

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use ottla_benches::minimal_broker::{FloorSync, MinimalBroker};
 use ottla_benches::volume::VOLUME_MIB_PER_SECOND;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::transaction::TransactionalProducer;
-use ottla_client::{Client, TopicPartition};
+use ottla_client::{Address, Client, ClientConfig, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{BatchBuilder, Compression};
 
-use super::bulk::PRODUCE_SPEED;
+use super::bulk::{FLOOR_SPEED, PART_OF_FLOOR, PRODUCE_SPEED};
 use super::common_figures::{add_latencies, add_paced_latencies, mib};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
@@ -100,7 +101,29 @@ pub(crate) async fn full_speed(
         with_writes(brokers, async { Ok(load.send(&client, TOPIC).await.bytes) }).await?;
     client.close();
     let share = speed / f64::from(VOLUME_MIB_PER_SECOND);
-    Ok([&[(PRODUCE_SPEED, speed), (SHARE, share)][..], &figures].concat())
+    let mut turn = [&[(PRODUCE_SPEED, speed), (SHARE, share)][..], &figures].concat();
+    // The files of more partitions do not fit on the volume.
+    if brokers.is_one_default_ottla() && partitions <= 12 {
+        let floor = full_speed_floor(brokers, load).await?;
+        turn.extend([(FLOOR_SPEED, floor), (PART_OF_FLOOR, speed / floor)]);
+    }
+    Ok(turn)
+}
+
+/// The MiB/s of the same producer with a minimal server on the same volume.
+async fn full_speed_floor(brokers: &ContenderBrokers, load: BulkLoad) -> Result<f64, String> {
+    let volume = brokers.volume()?;
+    let way = (FloorSync::Gathered, volume.sync_delay());
+    let server =
+        MinimalBroker::start(&volume.path(), (TOPIC, load.partitions), way).map_err(text)?;
+    let addresses = Address::parse_list(&server.address.to_string()).map_err(text)?;
+    let client = Client::connect(ClientConfig::new(addresses))
+        .await
+        .map_err(text)?;
+    let (speed, _) =
+        with_writes(brokers, async { Ok(load.send(&client, TOPIC).await.bytes) }).await?;
+    client.close();
+    Ok(speed)
 }
 
 /// Runs a load that returns its bytes. Returns the MiB/s until they are on the first volume, and what that has written.
