@@ -1,7 +1,23 @@
 //! Helpers for the unit tests of several modules.
 
+use ottla_platform::sim::SimDisk;
 use ottla_protocol::records::{Batch, BatchBuilder, Compression, ProducerStamp};
 use ottla_protocol::{LeaderEpoch, Offset};
+
+use crate::DirectoryMeta;
+
+/// Makes `data` a new log directory.
+pub(crate) fn format_directory(disk: &SimDisk) {
+    let meta = DirectoryMeta {
+        format: DirectoryMeta::FIRST_FORMAT,
+        starts: 1,
+        directory_id: uuid::Uuid::from_u128(9),
+        cluster_id: "cluster".into(),
+        node_id: 1,
+        bootstrap: None,
+    };
+    meta.write(disk, std::path::Path::new("data")).unwrap();
+}
 
 /// A batch of `records` small records, the first at `timestamp`, each one millisecond later.
 pub(crate) fn batch(records: i32, timestamp: i64, producer: Option<ProducerStamp>) -> Batch {

@@ -197,22 +197,14 @@ mod tests {
     use crate::tail::UnwrittenFrame;
     use crate::testing::batch;
     use crate::{
-        DirectoryMeta, Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption,
-        PartitionIdentity, WalOptions,
+        Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption, PartitionIdentity,
+        WalOptions,
     };
 
     /// A log with this flush policy.
     fn log(flush: FlushPolicy) -> (LogDir, Log) {
         let disk = SimDisk::new(1);
-        let meta = DirectoryMeta {
-            format: DirectoryMeta::FIRST_FORMAT,
-            starts: 1,
-            directory_id: Uuid::from_u128(9),
-            cluster_id: "cluster".into(),
-            node_id: 1,
-            bootstrap: None,
-        };
-        meta.write(&disk, Path::new("data")).unwrap();
+        crate::testing::format_directory(&disk);
         let options = LogDirOptions {
             clock: Arc::new(ManualClock::at(1_000)),
             io_driver: IoDriver::Manual,

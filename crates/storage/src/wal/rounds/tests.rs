@@ -14,7 +14,7 @@ use super::*;
 use crate::tail::UnwrittenFrame;
 use crate::testing::batch;
 use crate::{
-    DirectoryMeta, Frame, IoDriver, Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption,
+    Frame, IoDriver, Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption,
     PartitionIdentity, WalOptions,
 };
 
@@ -65,15 +65,7 @@ impl SlowDisk {
     }
 
     fn create(disk: &SimDisk) -> SlowDisk {
-        let meta = DirectoryMeta {
-            format: DirectoryMeta::FIRST_FORMAT,
-            starts: 1,
-            directory_id: Uuid::from_u128(9),
-            cluster_id: "cluster".into(),
-            node_id: 1,
-            bootstrap: None,
-        };
-        meta.write(disk, Path::new("data")).unwrap();
+        crate::testing::format_directory(disk);
         let slow = SlowDisk::open(disk);
         slow.submit();
         while slow.dir.run_pending() {}
