@@ -6,6 +6,7 @@ mod chart;
 mod figures;
 mod pages;
 mod published;
+mod rates_chart;
 
 use std::process::Command;
 

@@ -10,8 +10,8 @@ const AXIS: f64 = 470.0;
 const PIXELS_FOR_TENFOLD: f64 = 130.0;
 /// Longer bars would leave the chart, or cover the titles.
 const BAR_LIMITS: (f64, f64) = (-110.0, 330.0);
-const KAFKA_COLOR: &str = "#b35806";
-const OTTLA_COLOR: &str = "#2166ac";
+pub(super) const KAFKA_COLOR: &str = "#b35806";
+pub(super) const OTTLA_COLOR: &str = "#2166ac";
 
 pub(super) fn draw(headlines: &[Headline]) -> String {
     let height = TOP + ROW_HEIGHT * headlines.len() + 8;

@@ -132,8 +132,8 @@ impl BenchResults {
                 let (kafka, ottla) = (row.repeatable(KAFKA)?, row.repeatable(OTTLA)?);
                 Some(Headline {
                     title,
-                    kafka: format!("{} {unit}", kafka.median()),
-                    ottla: format!("{} {unit}", ottla.median()),
+                    kafka: format!("{} {unit}", rounded(kafka.median())?),
+                    ottla: format!("{} {unit}", rounded(ottla.median())?),
                     times_better: Some(ottla.times_better?).filter(|_| !ottla.is_level()),
                 })
             });
@@ -187,7 +187,7 @@ impl ResultRow {
 
 impl ResultCell {
     /// The result of a single round has no spread, and counts as repeating.
-    fn repeats(&self) -> bool {
+    pub(super) fn repeats(&self) -> bool {
         let spread = self.text.split(['±', '%']).nth(1);
         spread.is_none_or(|it| it.parse().is_ok_and(|it: u32| it <= SPREAD_PERCENT_MAX))
     }
@@ -205,9 +205,25 @@ impl ResultCell {
         self.text.split(" (").next().unwrap_or_default()
     }
 
-    fn median(&self) -> &str {
+    pub(super) fn median(&self) -> &str {
         self.text.split(' ').next().unwrap_or_default()
     }
+}
+
+/// The number with two significant digits, and with commas between thousands.
+fn rounded(number: &str) -> Option<String> {
+    let number: f64 = format!("{:.1e}", number.parse::<f64>().ok()?)
+        .parse()
+        .ok()?;
+    let mut text = number.to_string();
+    if number >= 1e3 {
+        (1..text.len())
+            .rev()
+            .skip(2)
+            .step_by(3)
+            .for_each(|at| text.insert(at, ','));
+    }
+    Some(text)
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -216,4 +232,19 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn headlines_have_two_digits() {
+        for (number, shown) in [
+            ("47858", "48,000"),
+            ("1234567", "1,200,000"),
+            ("368", "370"),
+            ("0.107", "0.11"),
+        ] {
+            assert_eq!(super::rounded(number).unwrap(), shown);
+        }
+    }
 }

@@ -1,17 +1,18 @@
-//! `cargo xtask bench pages`: writes the tables and the chart of the manual from the results in benches/results.
+//! `cargo xtask bench pages`: writes the tables and the charts of the manual from the results in benches/results.
 //!
 //! In a page, a line such as `<!-- benchmark: bulk zstd -->` comes directly before the table of those scenarios. The name
 //! `headlines` stands for the table of the README. With `ottla-only` before the names, the table leaves out Kafka.
 
 use std::fs;
 
-use super::chart;
 use super::figures::{BenchResults, KAFKA, OTTLA};
 use super::published::DIRECTORY;
+use super::{chart, rates_chart};
 use crate::shell::{self, CommandResult};
 
 const PAGES: [&str; 2] = ["README.md", "docs/reference/performance.md"];
 const CHART: &str = "docs/images/performance.svg";
+const RATES_CHART: &str = "docs/images/rates.svg";
 const MARKER: (&str, &str) = ("<!-- benchmark: ", " -->");
 /// The contenders, with the headings of their columns.
 const COLUMNS: [(&str, &str); 4] = [
@@ -32,7 +33,10 @@ pub(super) fn write() -> CommandResult {
 /// Each file, with the text that it should have.
 fn files() -> CommandResult<Vec<(&'static str, String)>> {
     let results = BenchResults::read(&shell::root().join(DIRECTORY))?;
-    let mut files = vec![(CHART, chart::draw(&results.headlines()?))];
+    let mut files = vec![
+        (CHART, chart::draw(&results.headlines()?)),
+        (RATES_CHART, rates_chart::draw(&results)?),
+    ];
     for page in PAGES {
         let text = fs::read_to_string(shell::root().join(page))
             .map_err(|error| format!("cannot read {page}: {error}"))?;

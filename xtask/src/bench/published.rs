@@ -41,7 +41,7 @@ const COMPARISONS: [(&str, &[&str]); 22] = [
     ("rates", &[DEFAULTS]),
     ("volume-1 slow-paced slow-commits", &[OTTLA]),
     ("volume-12 volume-100", &[OTTLA]),
-    ("volume-roll", &[UNSYNCED]),
+    ("volume-roll", &["--contenders=kafka,ottla-async"]),
     ("cluster-volume-1", &[OTTLA]),
 ];
 
