@@ -7,6 +7,7 @@ use crate::commands::kafka_tools;
 use crate::{commands, profiles};
 
 pub fn run() -> ExitCode {
+    ottla_platform::process::avoid_name_service_modules();
     let result = kafka_tools::run_if_named().unwrap_or_else(|| {
         let arguments = OttlaArgs::parse_or_exit();
         profiles::choose(arguments.profile);

@@ -78,7 +78,7 @@ pub fn start_own_program(arguments: &[&str]) -> io::Result<ChildPipes> {
 /// # Errors
 /// A limit cannot be set.
 pub fn confine(memory_bytes: u64) -> io::Result<()> {
-    // If the machine runs out of memory, Linux ends this process and not the broker. Other systems have no such file.
+    // If the machine runs out of memory, Linux ends this process first. Other systems have no such file.
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
     // This fails if the priority is already lower.
     let _ = setpriority_process(None, NICENESS);

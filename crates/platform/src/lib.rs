@@ -2,7 +2,7 @@
 //!
 //! The other crates of the broker access the operating system only through these types, so that the simulator can
 //! replace them. This crate is independent of logs, Raft and Kafka. No other crate has `unsafe` code outside its
-//! tests. Here, such code is limited to [`allocator`], to the timer of [`child`], and to the memory mapping and page cache functions of
+//! tests. Here, such code is limited to [`allocator`], to the timer of [`child`], to two calls in [`process`], and to the memory mapping and page cache functions of
 //! [`disk`].
 
 pub mod allocator;

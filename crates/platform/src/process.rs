@@ -16,6 +16,28 @@ pub fn close_new_files_to_others() {
     umask(inherited | Mode::RWXO);
 }
 
+/// Makes a static program look up hosts in `/etc/hosts` and DNS, and users in `/etc/passwd`, whatever `/etc/nsswitch.conf` says.
+/// Any other source is a module of the machine, which loads a second C library into the process and can crash it. Has to be
+/// called before another thread starts.
+#[allow(unsafe_code, reason = "no library has this function of glibc")]
+pub fn avoid_name_service_modules() {
+    #[cfg(all(target_os = "linux", target_env = "gnu", target_feature = "crt-static"))]
+    for (database, sources) in [
+        (c"hosts", c"files dns"),
+        (c"passwd", c"files"),
+        (c"group", c"files"),
+    ] {
+        unsafe extern "C" {
+            fn __nss_configure_lookup(
+                database: *const libc::c_char,
+                sources: *const libc::c_char,
+            ) -> libc::c_int;
+        }
+        // SAFETY: Both texts are static and end with a zero byte. The call fails only for an unknown database, or without memory.
+        unsafe { __nss_configure_lookup(database.as_ptr(), sources.as_ptr()) };
+    }
+}
+
 /// Raises the limit of open files as far as possible without privileges; returns the limit.
 pub fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
