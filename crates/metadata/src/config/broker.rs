@@ -94,7 +94,8 @@ pub(crate) fn read_throttled_rate(name: &str, text: &str) -> Result<u64, Invalid
     }
 }
 
-pub(crate) fn is_throttled_rate(name: &str) -> bool {
+/// Whether this is one of the rates above.
+pub fn is_throttled_rate(name: &str) -> bool {
     [
         LEADER_THROTTLED_RATE,
         FOLLOWER_THROTTLED_RATE,

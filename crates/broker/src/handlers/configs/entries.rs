@@ -9,7 +9,7 @@ use ottla_config::{
 };
 use ottla_metadata::config::{
     ConfigType, ConfigValueSource, DescribedConfig, DescribedSynonym, TopicConfigDefaults,
-    dynamic_topic_default_setting, topic_default_setting,
+    dynamic_topic_default_setting, is_throttled_rate, topic_default_setting,
 };
 use ottla_metadata::image::Configs;
 use ottla_protocol::messages::StrBytes;
@@ -216,8 +216,8 @@ fn static_values(view: &DescribedSetting<'_>) -> Vec<DescribedSynonym> {
     configured.into_iter().chain(default).collect()
 }
 
-/// Dynamic configurations of a broker that are not broker settings. They belong to other software
-/// and may be secret. `values` has their sources, highest precedence first.
+/// Dynamic configurations of a broker that are not broker settings. Except for the throttles, they belong
+/// to other software and may be secret. `values` has their sources, highest precedence first.
 pub(super) fn unknown_settings(
     values: &[(ConfigValueSource, &Configs)],
     shown: EntryOptions,
@@ -225,23 +225,23 @@ pub(super) fn unknown_settings(
     let names = values.iter().flat_map(|(_, configs)| configs.keys());
     let names: BTreeSet<&String> = names.filter(|name| !is_known_setting(name)).collect();
     let entries = names.into_iter().map(|name| {
-        let sources = values
-            .iter()
-            .filter(|(_, configs)| configs.contains_key(name));
-        let sources: Vec<i8> = sources.map(|(source, _)| source.code()).collect();
-        let synonyms = sources.iter().filter(|_| shown.synonyms).map(|source| {
-            DescribeConfigsSynonym::default()
+        let is_own = is_throttled_rate(name);
+        let sources = values.iter().filter_map(|(source, configs)| {
+            let value = Some(StrBytes::from_string(configs.get(name)?.clone()));
+            let synonym = DescribeConfigsSynonym::default()
                 .with_name(StrBytes::from_string(name.clone()))
-                .with_value(None)
-                .with_source(*source)
+                .with_value(value.filter(|_| is_own));
+            Some(synonym.with_source(source.code()))
         });
+        let synonyms = Vec::from_iter(sources);
         DescribeConfigsResourceResult::default()
             .with_name(StrBytes::from_string(name.clone()))
-            .with_value(None)
-            .with_read_only(true)
-            .with_config_source(sources[0])
-            .with_is_sensitive(true)
-            .with_synonyms(synonyms.collect())
+            .with_value(synonyms[0].value.clone())
+            .with_read_only(!is_own)
+            .with_config_source(synonyms[0].source)
+            .with_is_sensitive(!is_own)
+            .with_config_type(if is_own { SettingType::Long.code() } else { 0 })
+            .with_synonyms(if shown.synonyms { synonyms } else { Vec::new() })
             .with_documentation(None)
     });
     entries.collect()

@@ -267,9 +267,11 @@ fn shown_config<'a>(record: &metadata::ConfigRecord, value: &'a str) -> &'a str 
     let is_password = ottla_config::key_store_setting(&record.name)
         .is_some_and(|(_, key)| key.kind == ottla_config::SettingType::Password);
     let is_of_link = record.resource_type == ottla_protocol::extensions::links::LINK_RESOURCE;
+    let is_known = ottla_config::is_known_setting(&record.name)
+        || ottla_metadata::config::is_throttled_rate(&record.name);
     if ottla_protocol::extensions::job_definition::is_job_secret(&record.name)
         || (is_of_link && ottla_protocol::extensions::links::is_secret(&record.name))
-        || (is_of_broker && (is_password || !ottla_config::is_known_setting(&record.name)))
+        || (is_of_broker && (is_password || !is_known))
     {
         "(hidden)"
     } else {
