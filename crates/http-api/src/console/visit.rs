@@ -12,6 +12,7 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::schemas::SubjectRights;
 use ottla_client::Client;
+use ottla_config::HttpAccessSetting;
 use ottla_http_client::is_loopback;
 use ottla_metadata::image::MetadataImage;
 
@@ -96,16 +97,26 @@ impl PageRequest {
             headers,
         ) = (&self.admission, &self.head.headers);
         let has_any = |names: [&str; 2]| names.into_iter().any(|it| headers.contains_key(it));
-        let host = headers
-            .get(HOST)
-            .and_then(|it| it.to_str().ok()?.parse().ok());
-        let is_here = connection.is_local()
-            && host.as_ref().is_some_and(is_loopback)
+        // A container's published port makes a browser on its host look remote. Any program can send such headers, but with
+        // `auto` it gets here only if the Kafka listeners are open to it too.
+        let is_here = (connection.is_local()
+            || services.broker.config.http.access == HttpAccessSetting::Auto)
+            && self.names_loopback()
             && !has_any(["forwarded", "x-forwarded-for"]);
         let is_open =
             !services.sign_in.has_users() && !services.broker.security.authorizer.is_enabled();
         self.is_signed_in()
             || (is_here && is_open && (!self.is_change() || has_any(["sec-fetch-site", "origin"])))
+    }
+
+    /// Whether the browser's address bar has a name such as localhost.
+    pub(super) fn names_loopback(&self) -> bool {
+        let host = self
+            .head
+            .headers
+            .get(HOST)
+            .and_then(|it| it.to_str().ok()?.parse().ok());
+        host.as_ref().is_some_and(is_loopback)
     }
 
     /// For lists and buttons. A rejection is not audited, since nothing was asked for.

@@ -1,7 +1,7 @@
 // A broker as it starts without any setting.
 
 const http = require("node:http");
-const { assert, ottla, run, scenario, urls } = require("./lab.js");
+const { assert, ottla, registry, run, scenario, urls } = require("./lab.js");
 
 scenario("its pages are empty", async (visitor) => {
   for (const path of ["topics", "groups", "schemas", "acls", "roles", "quotas"]) {
@@ -49,6 +49,19 @@ scenario("a topic is doubled and trimmed, and fields and quotas are shown", asyn
   ottla("quota", "set", "--user", "ann", "--producer-byte-rate", "2M");
   await visitor.goTo("Quotas");
   assert.match(await visitor.text(), /ann\s+producer_byte_rate\s+2.0 MiB\/s/);
+});
+
+// With OTTLA_SCREENSHOTS, this makes docs/images/console.png as readme-light.png.
+scenario("the list names the format of records that have a schema", async (visitor) => {
+  const fields = [["order", "int"], ["item", "string"], ["total", "double"], ["state", "string"]].map(([name, type]) => ({ name, type }));
+  await registry("POST", "/subjects/purchases-value/versions", { schema: JSON.stringify({ type: "record", name: "Purchase", fields }) });
+  const [customers, items] = [["ann", "ben", "chen", "dara", "eli"], ["kettle", "lamp", "notebook", "umbrella", "teapot", "chair", "atlas"]];
+  const line = (at) => `${customers[at % 5]}|${JSON.stringify({ order: 1000 + at, item: items[at % 7], total: 9.5 + ((at * 37) % 90), state: at % 3 ? "paid" : "shipped" })}\n`;
+  ottla("topic", "create", "purchases", "--partitions", "3");
+  ottla("produce", "purchases", "--encode", "-k", "|", "--registry", urls[0], { input: Array.from({ length: 40 }, (_, at) => line(at)).join("") });
+  await visitor.open("/ui/topics/purchases/messages");
+  assert.equal(await visitor.page.locator(".record [data-format=AVRO]").count(), 40);
+  await visitor.look("readme");
 });
 
 scenario("the command on its pages makes a user, after which changes need a sign-in", async (visitor) => {

@@ -63,6 +63,7 @@ for (const usesKeyboard of [false, true]) {
     assert.deepEqual(stored(topic).map((it) => [it.key, it.value, it.headers]), Array(4).fill(expected));
     await search(visitor, topic, { path: "$.amount > 100 && $.email = c5@example.com" });
     assert.equal((await values(visitor)).length, 4);
+    assert.equal(await visitor.page.locator(".record summary [data-format=AVRO]").count(), 4);
     await visitor.activate(visitor.page.locator(".record summary").first());
     await visitor.follow(visitor.page.locator(".record[open] a.badge"));
     assert.equal((await visitor.facts()).Version, "2");

@@ -204,11 +204,13 @@ pub(in crate::console) fn at_this_broker(
     command: ShellCommand,
 ) -> ShellCommand {
     let broker = visit.image.broker(visit.broker().node_id);
-    let endpoint = broker.and_then(|it| it.endpoints.first());
-    command.options(
-        "-b",
-        endpoint.map(|it| Address::new(&it.host, it.port).to_string()),
-    )
+    let addresses = broker
+        .iter()
+        .flat_map(|it| &it.endpoints)
+        .map(|it| Address::new(&it.host, it.port));
+    // A broker in a container has one listener for its host, and one for other containers.
+    let address = addresses.min_by_key(|it| it.is_loopback() != visit.names_loopback());
+    command.options("-b", address.map(|it| it.to_string()))
 }
 
 /// A line of a form, with what the URL has for it.

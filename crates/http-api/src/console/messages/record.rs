@@ -133,9 +133,14 @@ impl<'a> ShownRecord<'a> {
     }
 
     fn line(&self, part: RecordPart) -> Markup {
+        let decoded = self.decoded.part(part);
+        let format = decoded
+            .schema
+            .as_ref()
+            .map(|it| it.schema.schema_type().name());
         html! {
-            @match excerpt(&self.decoded.part(part).content, LINE_BYTES_MAX) {
-                Some(text) => code { (shown(&text.replace(['\n', '\t'], " "))) },
+            @match excerpt(&decoded.content, LINE_BYTES_MAX) {
+                Some(text) => code data-format=[format] { (shown(&text.replace(['\n', '\t'], " "))) },
                 None => em.muted { "null" },
             }
         }
