@@ -193,7 +193,7 @@ fn overdue() {
         "topic describe t",
         "producers may not have moved their keys",
     );
-    site.run("config alter topic t --set retention.ms=1 --set segment.ms=1");
+    site.run("config alter topic t --yes --set retention.ms=1 --set segment.ms=1");
     until("retention has emptied the parent", SETTLED_WITHIN, || {
         let parent = partitions_of(&site.0, "t").remove(0);
         (parent["start_offset"] == parent["end_offset"]).then_some(())

@@ -2,6 +2,8 @@
 //!
 //! Each command's own arguments are in its file under `commands`.
 
+use std::ffi::OsString;
+
 use clap::builder::StringValueParser;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -14,6 +16,7 @@ use crate::commands::{
 };
 use crate::help::grouped_by_task;
 use crate::sourced::{Sourced, SourcedParser};
+use crate::usage::{with_helpful_tip, with_options_behind_command};
 use crate::version::version;
 
 /// A Kafka-compatible broker and its command-line tools, in one binary.
@@ -130,9 +133,19 @@ const OFFLINE_COMMANDS: [&str; 7] = [
 impl OttlaArgs {
     /// Parses the command line, or exits with help or a usage error.
     pub(crate) fn parse_or_exit() -> Self {
-        let matches = OttlaArgs::clap_command().get_matches();
-        let read = OttlaArgs::read(&matches);
-        read.unwrap_or_else(|error| error.exit())
+        OttlaArgs::parse_words(std::env::args_os()).unwrap_or_else(|error| error.exit())
+    }
+
+    pub(crate) fn parse_words(
+        words: impl IntoIterator<Item = OsString>,
+    ) -> Result<Self, clap::Error> {
+        let program = OttlaArgs::clap_command();
+        let words = with_options_behind_command(&program, words);
+        OttlaArgs::read(
+            &program
+                .try_get_matches_from(words)
+                .map_err(with_helpful_tip)?,
+        )
     }
 
     /// The parser. It hides `--profile` from commands that do not connect to a cluster.

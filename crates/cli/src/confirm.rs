@@ -39,13 +39,7 @@ impl ConfirmArgs {
 
     /// Like [`ask`](Self::ask), for an action that changes a cluster. The question names the cluster.
     pub(crate) fn ask_on_cluster(&self, client: &Client, what: &str) -> Result<(), CommandError> {
-        let address = abbreviated(&client.config().bootstrap);
-        let view = client.view();
-        let question = match &view.cluster_id {
-            Some(id) => format!("{what} on the cluster at {address} (ID {id})"),
-            None => format!("{what} on the cluster at {address}"),
-        };
-        self.ask(&escaped(&question))
+        self.ask(&on_cluster(client, what))
     }
 
     /// Succeeds if the flag is set or the user confirms. `what` is the action: "delete topic orders".
@@ -60,6 +54,41 @@ impl ConfirmArgs {
         }
         read_answer(what, &mut io::stdin().lock(), &mut io::stderr())
     }
+}
+
+/// The options of a destructive command that has made all its checks when it asks.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ConfirmOrDryRunArgs {
+    /// Only check the command, and say what it would do
+    #[arg(long)]
+    dry_run: bool,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
+}
+
+impl ConfirmOrDryRunArgs {
+    /// Like [`ConfirmArgs::ask_on_cluster`], but a dry run ends here.
+    pub(crate) fn ask_on_cluster(&self, client: &Client, what: &str) -> Result<(), CommandError> {
+        self.ask(&on_cluster(client, what))
+    }
+
+    /// Like [`ConfirmArgs::ask`], but a dry run ends here.
+    pub(crate) fn ask(&self, what: &str) -> Result<(), CommandError> {
+        if self.dry_run {
+            message!("would {what}");
+            return Err(CommandError::DryRunEnded);
+        }
+        self.confirm.ask(what)
+    }
+}
+
+fn on_cluster(client: &Client, what: &str) -> String {
+    let address = abbreviated(&client.config().bootstrap);
+    escaped(&match &client.view().cluster_id {
+        Some(id) => format!("{what} on the cluster at {address} (ID {id})"),
+        None => format!("{what} on the cluster at {address}"),
+    })
 }
 
 fn read_answer(

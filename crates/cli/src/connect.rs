@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, StringValueParser};
-use ottla_client::{Address, Client, ClientConfig, ConnectionSecurity};
+use ottla_client::{Address, Client, ClientConfig, ClientError, ConnectionSecurity};
 use tokio::time::sleep;
 
 use crate::broker_lists::{BrokerList, check_same_cluster};
@@ -98,7 +98,7 @@ impl ConnectArgs {
     async fn connect(&self, config: ClientConfig) -> Result<Client, CommandError> {
         let (deadline, mut has_warned) = (Instant::now() + config.call_timeout, false);
         loop {
-            match Client::connect(config.clone()).await {
+            match open_client(config.clone()).await {
                 Err(error)
                     if self.is_for_kafka_tool
                         && error.is_retriable()
@@ -121,20 +121,19 @@ impl ConnectArgs {
         self.client(&mut |_, _| Ok(false)).await
     }
 
-    /// Like that, but asks all bootstrap servers at once, so that one that hangs costs no time.
+    /// Like that, but asks all bootstrap servers at once, so that one that hangs costs no time. It fails if no broker can be
+    /// reached at its advertised address.
     pub(crate) async fn client_of_quickest(&self) -> Result<Client, CommandError> {
         let config = self.settings()?;
-        if config.bootstrap.len() < 2 {
-            return Ok(Client::connect(config).await?);
-        }
         let attempts = config.bootstrap.iter().map(|address| {
             let bootstrap = vec![address.clone()];
-            Box::pin(Client::connect(ClientConfig {
+            Box::pin(Client::connect_to_named(ClientConfig {
                 bootstrap,
                 ..config.clone()
             }))
         });
-        Ok(futures::future::select_ok(attempts).await?.0)
+        let ((client, problem), _) = futures::future::select_ok(attempts).await?;
+        problem.map_or(Ok(client), |it| Err(it.into()))
     }
 
     /// The first of the bootstrap servers and how to connect to it, for a command that checks one broker.
@@ -272,6 +271,15 @@ impl ConnectArgs {
         }
         Ok(lists)
     }
+}
+
+/// Connects to the cluster that the settings name, and warns if its advertised addresses do not work.
+pub(crate) async fn open_client(config: ClientConfig) -> Result<Client, ClientError> {
+    let (client, problem) = Box::pin(Client::connect_to_named(config)).await?;
+    if let Some(problem) = problem {
+        message!("warning: {}", escaped(&problem.to_string()));
+    }
+    Ok(client)
 }
 
 fn servers_in(settings: &[ClientProperty]) -> Option<String> {

@@ -23,6 +23,8 @@ pub(crate) enum CommandError {
     DiskFailed,
     /// The reader of the output has closed it, so there is nobody to report to. Exit status 0.
     OutputClosed,
+    /// A dry run has said what it would do. Exit status 0.
+    DryRunEnded,
 }
 
 impl CommandError {
@@ -41,7 +43,7 @@ impl CommandError {
     /// Prints the error and returns the exit status.
     pub(crate) fn report(self) -> ExitCode {
         match self {
-            CommandError::OutputClosed => ExitCode::SUCCESS,
+            CommandError::OutputClosed | CommandError::DryRunEnded => ExitCode::SUCCESS,
             CommandError::PartlyFailed => ExitCode::from(1),
             CommandError::DiskFailed => ExitCode::from(74),
             CommandError::Failed(text) => {

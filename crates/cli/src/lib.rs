@@ -3,7 +3,8 @@
 //! The modules, in reading order:
 //!
 //! - [`program`] runs the program, from parsing the arguments to returning the exit code.
-//! - [`arguments`] defines the command line, and [`help`] lists its commands by task.
+//! - [`arguments`] defines the command line, [`help`] lists its commands by task, and [`usage`] accepts or explains
+//!   the spellings of other tools.
 //! - [`commands`] has a file or directory for each command.
 //! - [`connect`], [`profiles`] and [`properties`] connect a command to a cluster. [`sourced`] and [`broker_lists`]
 //!   detect a command that could mean two clusters.
@@ -51,6 +52,7 @@ mod table;
 mod times;
 mod topic_configs;
 mod topic_names;
+mod usage;
 mod version;
 
 use ottla_client::text::{durations, escape, quantities, timestamps};

@@ -23,7 +23,7 @@ use ottla_protocol::extensions::store_report::{BACKUP, StoreReport};
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
-use crate::connect::ConnectArgs;
+use crate::connect::{ConnectArgs, open_client};
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
 
@@ -120,7 +120,7 @@ impl SurveyArgs {
                 bootstrap: vec![other.broker.address.clone()],
                 ..self.connect.settings()?
             };
-            let client = Client::connect(config).await?;
+            let client = open_client(config).await?;
             let survey = self.take_from(&client).await?;
             return Ok((client, survey));
         }
@@ -371,7 +371,15 @@ impl ClusterSurvey {
         let Ok(quorum) = &self.quorum else {
             return BTreeSet::new();
         };
-        let down = self.down();
+        let (mut down, running) = (self.down(), self.running());
+        // A voter that other brokers hear counts, even if this client cannot reach it.
+        let is_fenced = |node: NodeId| {
+            self.cluster
+                .brokers
+                .iter()
+                .any(|it| it.broker.id == node && it.is_fenced)
+        };
+        down.retain(|it| is_fenced(*it) || !running.contains(it));
         let newest = quorum.voters.iter().map(|it| it.last_fetch_ms).max();
         let is_missing = |voter: &&QuorumMember| {
             let silence_ms = newest.unwrap_or(0).saturating_sub(voter.last_fetch_ms);

@@ -39,6 +39,20 @@ pub enum ConnectionError {
     /// The client does not use TLS, but the listener does.
     #[error("the broker uses TLS on this port: set security.protocol to SSL or SASL_SSL")]
     TlsExpected,
+    #[error("this port speaks HTTP: use the port of a Kafka listener, which is 9092 by default")]
+    HttpPort,
+    /// With the ID of the cluster that the client has to stay in.
+    #[error("this address leads to another broker than the expected one of cluster {0}")]
+    OtherCluster(String),
+    /// Only the bootstrap server could be reached.
+    #[error(
+        "{cause}. The cluster responds at {answered}, but advertises this address: set advertised.listeners on the \
+         brokers to addresses that reach them from this machine"
+    )]
+    WronglyAdvertised {
+        answered: Address,
+        cause: Box<ConnectionError>,
+    },
     /// Client or broker rejected the other's certificate, or they have no cipher in common.
     #[error(transparent)]
     Tls(TlsRejection),
@@ -151,6 +165,9 @@ impl ConnectionError {
             ConnectionError::Tls(_)
             | ConnectionError::TlsExpected
             | ConnectionError::Authentication(_)
+            | ConnectionError::HttpPort
+            | ConnectionError::OtherCluster(_)
+            | ConnectionError::WronglyAdvertised { .. }
             | ConnectionError::Frame(_)
             | ConnectionError::WrongCorrelation { .. }
             | ConnectionError::Malformed { .. }
@@ -292,6 +309,20 @@ impl ClientError {
             ClientError::GaveUp { last, .. } => last.is_authentication(),
             _ => false,
         }
+    }
+
+    /// Whether producers and consumers stop: somebody has to change a setting or an address first.
+    pub(crate) fn needs_correction(&self) -> bool {
+        let is_misdirected = matches!(
+            self,
+            ClientError::Connection {
+                error: ConnectionError::OtherCluster(_) | ConnectionError::WronglyAdvertised { .. },
+                ..
+            }
+        );
+        is_misdirected
+            || self.is_authentication()
+            || self.code() == Some(ErrorCode::InconsistentClusterId)
     }
 
     /// Kafka's error code, where the cluster answered with one.

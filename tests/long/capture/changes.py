@@ -134,7 +134,7 @@ def growth(lab: Lab) -> None:
     site.ottla("topic create in -p 3")
     write("new", 3, 1_798_588_800_007)
     expect("new", "and after the topic was created again")
-    site.ottla("topic alter in --partitions 5")
+    site.ottla("topic alter in --yes --partitions 5")
     write("moved", 1, 1_798_588_800_010)
     site.database.sql(until("the view knows of the new partitions", lambda: "% 5" in (it := site.ottla("capture view c")) and it))
     expect("moved", "a new view is right after keys have moved to lower partitions")

@@ -76,7 +76,7 @@ fn no_setting_rejects_or_deletes_restored_records() {
     // The source has no retention check before the backup.
     ottla_line(
         source,
-        "config alter topic expired --set retention.ms=604800000",
+        "config alter topic expired --yes --set retention.ms=604800000",
     )
     .succeed();
     let directory = tempfile::tempdir().expect("there is room for a directory");
@@ -131,8 +131,8 @@ fn schemas_are_restored_from_and_to_the_right_registry() {
     let target = &start(BrokerSettings::quick());
     let (old, new) = (RegistryClient::of(source), RegistryClient::of(target));
     old.register("other-value", &avro_record("Other", &["age"]));
-    old.register("prices-value", &avro_record("Price", &["price"]));
     create_topic_with(source, "prices", 1, "from before the validation\n");
+    old.register("prices-value", &avro_record("Price", &["price"]));
     ottla_line(
         source,
         "config alter topic prices --set ottla.value.schema.validation=id",

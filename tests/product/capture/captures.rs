@@ -277,7 +277,7 @@ fn retention() {
     broker.run("capture create c --topic in");
     assert_eq!(broker.job("c")["source"], "in");
     broker.run("job pause c");
-    broker.run("config alter topic in --set retention.ms=1");
+    broker.run("config alter topic in --yes --set retention.ms=1");
     broker.feed("1\n");
     sleep(3 * QUIET);
     broker.run("job resume c");

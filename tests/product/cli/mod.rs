@@ -1,5 +1,6 @@
 //! The commands of the `ottla` program with a running broker: their output and exit codes.
 
+mod addresses;
 mod analyze;
 mod apply;
 mod cluster;
@@ -9,6 +10,7 @@ mod dead_letters;
 mod dev;
 mod diagnosis;
 mod dump;
+mod effects;
 mod files;
 mod groups;
 mod health;
@@ -33,6 +35,8 @@ use ottla_tests::Suite;
 
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
+    addresses::add(&mut suite);
+    effects::add(&mut suite);
     groups::add(&mut suite);
     share_groups::add(&mut suite);
     dead_letters::add(&mut suite);

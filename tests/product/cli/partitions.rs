@@ -55,7 +55,7 @@ fn trim(broker: &BrokerProcess) {
     assert_eq!(left(), "");
     ottla_line(
         broker,
-        "config alter topic trimmed --set cleanup.policy=compact",
+        "config alter topic trimmed --yes --set cleanup.policy=compact",
     )
     .succeed();
     run("trimmed --before latest --yes")
@@ -100,7 +100,7 @@ fn moves() {
         .expect_error_text("--change-replication-factor");
     run("partition move moved:0 --replicas 9")
         .fail()
-        .expect_error_text("INVALID_REPLICA_ASSIGNMENT");
+        .expect_error_text("broker 9 does not exist");
     run("partition move moved:0 --replicas 3 --throttle 10M")
         .succeed()
         .expect_error_text("moved 1 partition");

@@ -251,7 +251,7 @@ fn expired(broker: &BrokerProcess) {
     run("topic trim LEDGER --before latest --yes").succeed();
     for retention in ["-1", "1"] {
         run(&format!(
-            "config alter topic LEDGER --set retention.ms={retention}"
+            "config alter topic LEDGER --yes --set retention.ms={retention}"
         ))
         .succeed();
         assert_eq!(listed(broker, "outlived", "state"), ["uncertain"; 2]);

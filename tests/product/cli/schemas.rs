@@ -153,6 +153,10 @@ fn commands() {
     lab.run("schema get a/b --version 2")
         .fail()
         .expect_error_text("not found");
+    lab.run("schema delete missing --dry-run").fail();
+    lab.run("schema delete a/b --permanent --dry-run")
+        .succeed()
+        .expect_error_text("would permanently delete");
     lab.run("schema delete a/b --permanent --yes").succeed();
     assert_eq!(lab.run("schema list").succeed().stdout, "");
 }
@@ -163,9 +167,9 @@ fn without_registry() {
         .succeed();
     lab.run(r#"produce payments --encode --value {"amount":389.25}"#)
         .succeed();
-    lab.run(r#"produce payments --value {"amount":1}"#)
-        .succeed()
-        .expect_error_text("to use it, add --encode");
+    let plain = || lab.run(r#"produce payments --value {"amount":1}"#);
+    expect_usage_error(plain(), "add --encode to use it");
+    plain().arg("--value-format=text").succeed();
     let search = "consume payments -f earliest -e --filter .amount>100";
     let elsewhere = format!("--registry {}/nothing", lab.url);
     lab.run(&format!("{search} {elsewhere}"))
@@ -188,7 +192,7 @@ fn records() {
         .expect_error_text("the registry has no schema payments-value");
     lab.run("schema register payments-value ~/v2.avsc")
         .succeed();
-    lab.run("produce payments --value {}")
+    lab.run("produce payments --value {} --value-format text")
         .fail()
         .expect_error_text("add --encode");
     let (large, small) = (

@@ -194,7 +194,7 @@ impl TestTopic {
         ottla_at(
             &self.at,
             &format!(
-                "config alter topic {} --set {}",
+                "config alter topic {} --yes --set {}",
                 self.name,
                 configs.replace(' ', " --set ")
             ),

@@ -89,7 +89,7 @@ impl JobBroker {
 
 fn retention_waits_for_a_function() {
     let broker = JobBroker::with_quick_cleaning(&[]);
-    broker.run("config alter topic in --set retention.ms=100");
+    broker.run("config alter topic in --yes --set retention.ms=100");
     broker
         .function("create f --topic in --to out", FAILS_AT_BAD)
         .succeed();
@@ -128,7 +128,7 @@ fn compaction_waits_for_a_function_until_the_maximum_lag() {
 fn a_forgotten_push_subscription_gives_way_and_says_so() {
     let endpoint = TestEndpoint::start(|_, _| status("200 OK"));
     let mut broker = JobBroker::with_quick_cleaning(&[("ottla.push.allowed.urls", &endpoint.url)]);
-    broker.run("config alter topic in --set retention.ms=100");
+    broker.run("config alter topic in --yes --set retention.ms=100");
     broker.run(&format!("push create p --topic in --url {}", endpoint.url));
     broker.run("job pause p");
     broker.feed("1\n");

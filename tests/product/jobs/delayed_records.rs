@@ -281,7 +281,7 @@ fn rejected() {
     broker
         .run("group dead-letters list ottla.job.forward.later")
         .expect_text("rejected");
-    broker.run("config alter topic now --set cleanup.policy=delete");
+    broker.run("config alter topic now --yes --set cleanup.policy=delete");
     broker.run("group dead-letters redrive ottla.job.forward.later --execute");
     assert_eq!(sorted(), "012456789");
 }

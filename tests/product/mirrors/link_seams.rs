@@ -34,7 +34,7 @@ fn tiered() {
     old.run("topic trim t --before 205 --yes");
     new.link_to(&old, "");
     new.run(&format!(
-        "config alter topic t {}",
+        "config alter topic t --yes {}",
         TIERED.replace("-c ", "--set ")
     ));
     source.produce(500..1_050);

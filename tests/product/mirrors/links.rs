@@ -87,7 +87,7 @@ fn migration(kind: BrokerKind) {
     // The state of a mirror survives both kinds of restart.
     broker.restart().expect("the broker restarts");
     old.run("topic create later -p 2");
-    old.run("config alter topic trimmed --unset retention.ms");
+    old.run("config alter topic trimmed --yes --unset retention.ms");
     produce_numbers(&old.0, "later", 0..100);
     new.expect_records_of(&old, "later");
     broker.kill();

@@ -31,6 +31,9 @@ function list
 push list
 capture list
 job describe capture
+function describe function
+push describe push
+capture describe capture
 link list
 link describe old
 link verify old

@@ -213,6 +213,8 @@ fn schemas(broker: &BrokerProcess, directory: &Path, offers: &mut Features) {
     }
     fields("schema get", schema("get text"), offers);
     fields("schema list", schema("list"), offers);
+    fields("schema compatibility", schema("compatibility"), offers);
+    fields("schema mode", schema("mode"), offers);
 }
 
 fn profiles(directory: &Path, offers: &mut Features) {

@@ -10,7 +10,7 @@ use ottla_protocol::messages::MetadataRequest;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::connect::ConnectArgs;
+use crate::connect::{ConnectArgs, open_client};
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -95,6 +95,11 @@ impl HealthArgs {
         result.map_err(|reason| {
             CommandError::Failed(format!("{address} is not healthy: {reason}"))
         })?;
+        if self.http.is_none() {
+            // The broker is healthy, but its clients may need the warning about its advertised address.
+            let left = self.timeout.saturating_sub(begun.elapsed());
+            let _ = tokio::time::timeout(left, open_client(self.connect.settings()?)).await;
+        }
         Ok(printed?)
     }
 

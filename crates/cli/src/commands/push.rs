@@ -30,6 +30,8 @@ pub(crate) enum PushCommand {
     RotateSecret(RotateSecretArgs),
     /// List the push subscriptions with their states
     List(crate::commands::job::ListJobsArgs),
+    #[command(flatten)]
+    Job(crate::commands::job::JobOfKindCommand),
 }
 
 /// Create a push subscription, and print the secret that signs its requests
@@ -196,6 +198,7 @@ impl PushCommand {
         let secret = new_signing_secret(secret_bytes());
         let setting = (PUSH_SECRET, Some(secret.expose().to_owned()));
         match self {
+            PushCommand::Job(command) => return command.run(JobKind::Push).await,
             PushCommand::List(command) => return command.run(Some(JobKind::Push)).await,
             PushCommand::Create(CreatePushArgs { job, url, options }) => {
                 let mut configs = options.read(Some(url))?;

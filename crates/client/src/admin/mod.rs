@@ -32,6 +32,7 @@ mod assignment;
 mod authorization;
 mod batches;
 mod cluster;
+mod config_effects;
 mod configs;
 mod coordinators;
 mod delegation_tokens;
@@ -67,6 +68,7 @@ pub use acls::{AclBinding, AclBindingFilter};
 pub(crate) use batches::whole_batches;
 pub use batches::{AppendFailure, ReadBatches, TransactionOutcome};
 pub use cluster::{ClusterDescription, DescribedBroker};
+pub use config_effects::ConfigEffect;
 pub use configs::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource, ConfigSynonym,
 };

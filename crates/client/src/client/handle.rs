@@ -36,15 +36,31 @@ struct SharedClientState {
     security: ConnectionSecurity,
     cache: ViewCache,
     chance: Mutex<Random>,
+    stays_in_cluster: bool,
+    /// The bootstrap server, while no advertised address can be reached.
+    only_reachable: Mutex<Option<Address>>,
 }
 
 impl Client {
     /// Connects to the cluster behind `config.bootstrap`: returns once one broker has answered, and fails without a
     /// retry if none can be reached.
     pub async fn connect(config: ClientConfig) -> Result<Self, ClientError> {
+        Client::connect_with(config, false).await
+    }
+
+    pub(super) async fn connect_with(
+        config: ClientConfig,
+        stays_in_cluster: bool,
+    ) -> Result<Self, ClientError> {
         let security = ConnectionSecurity::open(&config.security).await?;
         let pool = Arc::new(new_pool(&config, &security));
-        let client = Client::new(config, security, pool, ClusterView::default());
+        let client = Client::new(
+            config,
+            security,
+            pool,
+            ClusterView::default(),
+            stays_in_cluster,
+        );
         client.refresh_metadata(&[], IfMissing::Fail).await?;
         client.follow_controller().await;
         Ok(client)
@@ -71,13 +87,19 @@ impl Client {
             ..ConnectionSecurity::default()
         };
         let pool = Arc::new(new_pool(&config, &security));
-        Client::new(config, security, pool, view)
+        Client::new(config, security, pool, view, false)
     }
 
     /// A client with the same connections that knows only this metadata.
     pub fn with_view(&self, view: ClusterView) -> Self {
         let (config, security) = (self.config().clone(), self.shared.security.clone());
-        Client::new(config, security, Arc::clone(&self.pool), view)
+        Client::new(
+            config,
+            security,
+            Arc::clone(&self.pool),
+            view,
+            self.stays_in_cluster(),
+        )
     }
 
     fn new(
@@ -85,6 +107,7 @@ impl Client {
         security: ConnectionSecurity,
         pool: Arc<Pool>,
         view: ClusterView,
+        stays_in_cluster: bool,
     ) -> Self {
         let random = config.seed.map_or_else(Random::from_system, Random::new);
         Client {
@@ -94,6 +117,8 @@ impl Client {
                 security,
                 cache: ViewCache::new(view),
                 chance: Mutex::new(random),
+                stays_in_cluster,
+                only_reachable: Mutex::default(),
             }),
         }
     }
@@ -119,6 +144,18 @@ impl Client {
         &self.shared.cache
     }
 
+    pub(super) fn pool(&self) -> &Pool {
+        &self.pool
+    }
+
+    pub(super) fn stays_in_cluster(&self) -> bool {
+        self.shared.stays_in_cluster
+    }
+
+    pub(super) fn only_reachable(&self) -> &Mutex<Option<Address>> {
+        &self.shared.only_reachable
+    }
+
     /// A random number from the client's seeded generator.
     pub(crate) fn random_u64(&self) -> u64 {
         self.shared.chance.lock().next_u64()
@@ -135,7 +172,7 @@ impl Client {
     }
 
     pub async fn connection_at(&self, address: &Address) -> Result<BrokerConnection, ClientError> {
-        let connection = self.pool.connection(address).await;
+        let connection = self.open(address).await;
         connection.map_err(|error| at(address, error))
     }
 
@@ -210,11 +247,11 @@ impl Client {
         };
         while let Some(address) = candidates.pop_front() {
             let connection = if impatient == 0 {
-                self.pool.connection(&address).await
+                self.open(&address).await
             } else {
                 impatient -= 1;
                 let Ok(connection) =
-                    tokio::time::timeout(BOOTSTRAP_PATIENCE, self.pool.connection(&address)).await
+                    tokio::time::timeout(BOOTSTRAP_PATIENCE, self.open(&address)).await
                 else {
                     candidates.push_back(address);
                     continue;

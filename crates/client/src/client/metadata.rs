@@ -121,6 +121,11 @@ impl Client {
             None => self.send_to_any_node(build).await?,
         };
         check_top_level_error(response.error_code)?;
+        self.check_cluster(response.cluster_id.as_deref())
+            .map_err(|error| {
+                let detail = error.to_string();
+                ClientError::rejected("metadata", ErrorCode::InconsistentClusterId, Some(&detail))
+            })?;
         let mut state = self.cache().state.lock();
         let (view, errors) = state.view.with_response(&response);
         for topic in view
@@ -141,6 +146,7 @@ impl Client {
         topics: &[&str],
     ) -> Result<(Client, BTreeMap<Arc<str>, ErrorCode>), ClientError> {
         let client = self.with_view(ClusterView {
+            cluster_id: self.view().cluster_id.clone(),
             brokers: self.view().brokers.clone(),
             ..ClusterView::default()
         });

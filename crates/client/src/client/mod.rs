@@ -6,6 +6,7 @@
 //! - `retry`: retries;
 //! - `pool`: the connections.
 
+mod advertised;
 mod by_leader;
 mod handle;
 mod metadata;

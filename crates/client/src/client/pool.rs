@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 
 use crate::Address;
-use crate::connection::{BrokerConnection, ConnectionOptions};
+use crate::connection::{BrokerConnection, ConnectionOptions, ExpectedBroker};
 use crate::error::ConnectionError;
 
 /// A connection attempt, pending or completed.
@@ -30,18 +30,23 @@ impl Pool {
     pub(super) async fn connection(
         &self,
         address: &Address,
+        expected: impl FnOnce() -> Option<ExpectedBroker>,
     ) -> Result<BrokerConnection, ConnectionError> {
-        let opening = self.opening(address);
+        let opening = self.opening(address, expected);
         opening.await
     }
 
-    fn opening(&self, address: &Address) -> Opening {
+    fn opening(
+        &self,
+        address: &Address,
+        expected: impl FnOnce() -> Option<ExpectedBroker>,
+    ) -> Opening {
         let mut openings = self.openings.lock();
         // Removes failed connections, also those to brokers that have left.
         openings.retain(|_, opening| is_usable(opening));
         let open = || {
-            let (address, options) = (address.clone(), self.options.clone());
-            async move { BrokerConnection::connect(&address, options).await }
+            let (address, options, expected) = (address.clone(), self.options.clone(), expected());
+            async move { BrokerConnection::connect_to(&address, options, expected).await }
                 .boxed()
                 .shared()
         };

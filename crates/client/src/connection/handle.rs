@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_protocol::frame::FrameError;
+use ottla_protocol::{ErrorCode, NodeId};
 use ottla_security::tls::MaybeTlsStream;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
@@ -37,6 +38,12 @@ pub struct ConnectionOptions {
     pub security: ConnectionSecurity,
 }
 
+/// The broker that an address has to lead to. A broker that is another one rejects the connection before the client signs in.
+pub(crate) struct ExpectedBroker {
+    pub(crate) cluster_id: String,
+    pub(crate) node: NodeId,
+}
+
 /// A handle to one connection; clones share it. It closes when the last handle and the last pending response are
 /// dropped.
 #[derive(Clone)]
@@ -53,13 +60,21 @@ impl BrokerConnection {
         address: &Address,
         options: ConnectionOptions,
     ) -> Result<Self, ConnectionError> {
+        BrokerConnection::connect_to(address, options, None).await
+    }
+
+    pub(crate) async fn connect_to(
+        address: &Address,
+        options: ConnectionOptions,
+        expected: Option<ExpectedBroker>,
+    ) -> Result<Self, ConnectionError> {
         let deadline = Deadline::new(options.connect_timeout);
         if let Some(dialer) = options.security.dialer.clone() {
             let opening = async {
                 let stream = dialer.dial(address).await;
                 let stream = stream.map_err(|error| ConnectionError::Connect(Arc::new(error)))?;
                 let (read, write) = tokio::io::split(stream);
-                BrokerConnection::from_stream(read, write, options).await
+                BrokerConnection::greet((read, write), options, expected).await
             };
             return deadline.limit(opening).await;
         }
@@ -69,11 +84,11 @@ impl BrokerConnection {
             match stream {
                 MaybeTlsStream::Plain(socket) => {
                     let (read, write) = socket.into_split();
-                    BrokerConnection::from_stream(read, write, options).await
+                    BrokerConnection::greet((read, write), options, expected).await
                 }
                 encrypted => {
                     let (read, write) = tokio::io::split(encrypted);
-                    BrokerConnection::from_stream(read, write, options).await
+                    BrokerConnection::greet((read, write), options, expected).await
                 }
             }
         };
@@ -94,12 +109,26 @@ impl BrokerConnection {
         R: AsyncRead + Unpin + Send + 'static,
         W: AsyncWrite + Unpin + Send + 'static,
     {
+        BrokerConnection::greet((read, write), options, None).await
+    }
+
+    async fn greet(
+        (read, write): (
+            impl AsyncRead + Unpin + Send + 'static,
+            impl AsyncWrite + Unpin + Send + 'static,
+        ),
+        options: ConnectionOptions,
+        expected: Option<ExpectedBroker>,
+    ) -> Result<Self, ConnectionError> {
         let mut connection = BrokerConnection {
             channel: Arc::new(FrameChannel::start(read, write, options.response_bytes_max)),
             versions: Arc::default(),
             options: Arc::new(options),
         };
-        let versions = connection.negotiate().await.map_err(recognize_tls)?;
+        let versions = connection
+            .negotiate(expected)
+            .await
+            .map_err(recognize_protocol)?;
         connection.versions = Arc::new(versions);
         if let Some(login) = &connection.options.security.login {
             let lifetime = connection.authenticate(login).await?;
@@ -124,10 +153,15 @@ impl BrokerConnection {
         );
     }
 
-    async fn negotiate(&self) -> Result<NodeApiVersions, ConnectionError> {
+    async fn negotiate(
+        &self,
+        expected: Option<ExpectedBroker>,
+    ) -> Result<NodeApiVersions, ConnectionError> {
         let request = ApiVersionsRequest {
             client_software_name: wire::str_bytes(env!("CARGO_PKG_NAME")),
             client_software_version: wire::str_bytes(env!("CARGO_PKG_VERSION")),
+            cluster_id: expected.as_ref().map(|it| wire::str_bytes(&it.cluster_id)),
+            node_id: expected.as_ref().map_or(-1, |it| it.node.0),
             ..ApiVersionsRequest::default()
         };
         let mut requested = versions::first_version();
@@ -137,6 +171,11 @@ impl BrokerConnection {
             let body = frame.get(4..).unwrap_or_default();
             let answered = versions::version_of_response(requested, body);
             let response = wire::decode_response::<ApiVersionsRequest>(frame, answered)?;
+            if let Some(expected) = &expected
+                && response.error_code == ErrorCode::RebootstrapRequired.code()
+            {
+                return Err(ConnectionError::OtherCluster(expected.cluster_id.clone()));
+            }
             match versions::evaluate_response(requested, &response)? {
                 Negotiated::Agreed(versions) => return Ok(versions),
                 Negotiated::RetryWithVersion(version) => requested = version,
@@ -274,13 +313,18 @@ impl Deadline {
 }
 
 /// A listener with TLS answers a client without it with an alert: the bytes 21, 3 and 1 to 4, which look like the size of
-/// a frame.
-fn recognize_tls(error: ConnectionError) -> ConnectionError {
+/// a frame. So do the first letters of an HTTP response.
+fn recognize_protocol(error: ConnectionError) -> ConnectionError {
     match error {
         ConnectionError::Frame(FrameError::TooLarge { size_bytes, .. })
             if size_bytes >> 16 == 0x1503 =>
         {
             ConnectionError::TlsExpected
+        }
+        ConnectionError::Frame(FrameError::TooLarge { size_bytes, .. })
+            if size_bytes == u32::from_be_bytes(*b"HTTP") as usize =>
+        {
+            ConnectionError::HttpPort
         }
         error => error,
     }

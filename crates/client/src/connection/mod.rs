@@ -20,5 +20,6 @@ mod secured_tests;
 mod tests;
 
 pub use dial::{DialedStream, Dialer};
+pub(crate) use handle::ExpectedBroker;
 pub use handle::{BrokerConnection, ConnectionOptions, PendingResponse};
 pub use versions::NodeApiVersions;

@@ -236,7 +236,7 @@ impl Fetcher {
                 self.fetching.remove(&leader);
                 match responses {
                     Ok(responses) => self.apply_responses(asked, responses, now),
-                    Err(error) if error.is_authentication() => self.stop(asked, &error),
+                    Err(error) if error.needs_correction() => self.stop(asked, &error),
                     Err(error) => self.fetch_failed(asked, &error, now),
                 }
             }
@@ -253,7 +253,7 @@ impl Fetcher {
                 self.refresh_not_before = now + self.client.config().backoff.initial;
                 match refreshed {
                     Ok(()) => self.check_missing(topics, now),
-                    Err(error) if error.is_authentication() => {
+                    Err(error) if error.needs_correction() => {
                         for topic in &topics {
                             self.stop_missing(topic, Err(error.clone()));
                         }

@@ -225,7 +225,7 @@ impl BatchSender {
                     .connecting
                     .failed(now, backoff, chance);
                 self.stale_topics.extend(self.accumulator.ready_topics());
-                if error.is_authentication() {
+                if error.needs_correction() {
                     self.accumulator.fail_ready(&error);
                 }
             }
@@ -255,7 +255,7 @@ impl BatchSender {
                 self.refresh_state
                     .failed(now, backoff, self.client.random_u64());
                 self.stale_topics.extend(topics);
-                if error.is_authentication() {
+                if error.needs_correction() {
                     self.accumulator.fail_ready(&error);
                 }
             }

@@ -1,5 +1,7 @@
 //! Numbers with a unit: `10M` and `10MiB` are 10,485,760, as in Java's options.
 
+use super::durations::{format_seconds, parse_duration};
+
 const UNITS: [(char, u64); 4] = [
     ('K', 1 << 10),
     ('M', 1 << 20),
@@ -9,6 +11,14 @@ const UNITS: [(char, u64); 4] = [
 
 /// Parses a number that is at least 0, and may have a fraction and a unit.
 pub fn parse_quantity(text: &str) -> Result<f64, String> {
+    if let Some(short) = text.strip_suffix('B')
+        && short.ends_with(UNITS.map(|it| it.0))
+        && parse_quantity(short).is_ok()
+    {
+        return Err(format!(
+            "\"{text}\" could count in thousands, but sizes here are powers of 1,024: write {short} or {short}iB"
+        ));
+    }
     let short = text.strip_suffix("iB").unwrap_or(text);
     let unit = UNITS
         .into_iter()
@@ -35,19 +45,47 @@ pub fn without_unit(config: &str, value: &str) -> Result<String, String> {
     let text = value.trim();
     let has_unit = text.starts_with(|it: char| it.is_ascii_digit())
         && text.ends_with(|it: char| it.is_ascii_alphabetic());
-    let number = match config.rsplit('.').next() {
-        Some("ms") if has_unit => super::durations::parse_duration(text).map(|it| it.as_millis()),
-        _ if has_unit
-            && (config.split('.').any(|it| it == "bytes")
-                || config.ends_with(".throttled.rate")) =>
-        {
-            parse_quantity(text).map(|it| it as u128)
-        }
-        _ => return Ok(value.to_owned()),
+    let number = match ConfigUnit::of(config).filter(|_| has_unit) {
+        Some(ConfigUnit::Milliseconds) => parse_duration(text).map(|it| it.as_millis()),
+        Some(ConfigUnit::Bytes) => parse_quantity(text).map(|it| it as u128),
+        None => return Ok(value.to_owned()),
     };
     number
         .map(|it| it.to_string())
         .map_err(|why| format!("the value of {config} is invalid: {why}"))
+}
+
+/// The value of a Kafka config for people: `604800000 (7 days)` for `retention.ms`.
+pub fn with_unit(config: &str, value: &str) -> String {
+    let meaning = match (ConfigUnit::of(config), value.parse::<i64>()) {
+        (Some(_), Ok(-1))
+            if config.ends_with("retention.ms") || config.ends_with("retention.bytes") =>
+        {
+            "no limit".to_owned()
+        }
+        (Some(_), Ok(i64::MAX)) => "no limit".to_owned(),
+        (Some(ConfigUnit::Milliseconds), Ok(ms @ 0..1_000)) => return format!("{ms} ms"),
+        (Some(ConfigUnit::Milliseconds), Ok(ms @ 0..)) => format_seconds(ms as f64 / 1e3),
+        (Some(ConfigUnit::Bytes), Ok(bytes @ 0..1_024)) => return format!("{bytes} B"),
+        (Some(ConfigUnit::Bytes), Ok(bytes @ 0..)) => format_bytes(bytes as f64),
+        _ => return value.to_owned(),
+    };
+    format!("{value} ({meaning})")
+}
+
+enum ConfigUnit {
+    Milliseconds,
+    Bytes,
+}
+
+impl ConfigUnit {
+    fn of(config: &str) -> Option<ConfigUnit> {
+        if config.ends_with(".ms") {
+            return Some(ConfigUnit::Milliseconds);
+        }
+        (config.split('.').any(|it| it == "bytes") || config.ends_with(".throttled.rate"))
+            .then_some(ConfigUnit::Bytes)
+    }
 }
 
 /// Formats a number with the largest unit of which it is a multiple.
@@ -107,8 +145,22 @@ mod tests {
         assert!(
             without_unit("retention.bytes", "1GB")
                 .unwrap_err()
-                .ends_with("10M or 1G")
+                .ends_with("write 1G or 1GiB")
         );
+    }
+
+    #[test]
+    fn times_and_sizes_are_shown_with_their_units() {
+        for (config, value, expected) in [
+            ("retention.ms", "604800000", "604800000 (7 days)"),
+            ("retention.ms", "7", "7 ms"),
+            ("log.retention.bytes", "-1", "-1 (no limit)"),
+            ("segment.bytes", "1536", "1536 (1.5 KiB)"),
+            ("local.retention.ms", "-2", "-2"),
+            ("min.insync.replicas", "2", "2"),
+        ] {
+            assert_eq!(with_unit(config, value), expected);
+        }
     }
 
     #[test]

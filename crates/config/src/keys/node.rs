@@ -223,8 +223,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::NotEmpty,
-        "The URL at which clients reach the HTTP port of this particular broker. The gateway uses it in the base_uri \
-         of its consumers. The default is the URL that the client used.",
+        "The URL at which clients reach the HTTP port of this particular broker. Commands look for the schema registry there. \
+         The gateway uses it in the base_uri of its consumers, where the default is the URL that the client used.",
     ),
     SettingDefinition::new(
         "ottla.gateway.consumers.max",

@@ -19,6 +19,8 @@ use crate::failure::CommandError;
 use crate::own_tenants::own_tenants;
 
 const ADDRESS: &str = "ottla.http.address";
+const ADVERTISED_URL: &str = "ottla.gateway.advertised.url";
+const DEFAULT_PORT: u16 = 9680;
 const ID_PATH: &str = "/v1/metadata/id";
 const ID_RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Escaping can double the size of the export, and the manifest must fit into one frame of the file.
@@ -35,6 +37,24 @@ pub(in crate::commands) fn named_url(text: &str) -> Result<String, CommandError>
     let url = format!("{scheme}{}", text.trim_end_matches('/'));
     parse_url(&url).map_err(|error| CommandError::Usage(format!("--registry: {error}")))?;
     Ok(url)
+}
+
+/// Connects to the cluster's registry. The usual port is tried first, because reading the brokers' configs needs a permission.
+pub(in crate::commands) async fn find_own(client: &Client) -> Result<RegistryConnection, String> {
+    let cluster_id = client.view().cluster_id.clone().unwrap_or_default();
+    if let Some(first) = client.config().bootstrap.first() {
+        let usual = format!("http://{}", Address::new(&first.host, DEFAULT_PORT));
+        if let Ok(registry) = Box::pin(open_verified(client, &cluster_id, usual, false)).await {
+            return Ok(registry);
+        }
+    }
+    let brokers = ClusterBrokers::read(client).await;
+    Box::pin(find(
+        client,
+        &brokers.map_err(|it| escaped(&it.to_string()))?,
+        None,
+    ))
+    .await
 }
 
 /// Connects to the named URL, or else to any address that a broker reports. The error says why that is impossible.
@@ -77,10 +97,21 @@ pub(in crate::commands) async fn export(
 pub(in crate::commands) fn reason(error: CommandError) -> String {
     match error {
         CommandError::Usage(text) | CommandError::Failed(text) => text,
-        CommandError::PartlyFailed | CommandError::DiskFailed | CommandError::OutputClosed => {
-            "the request failed".to_owned()
-        }
+        CommandError::PartlyFailed
+        | CommandError::DiskFailed
+        | CommandError::OutputClosed
+        | CommandError::DryRunEnded => "the request failed".to_owned(),
     }
+}
+
+/// Whether the brokers say that they have no HTTP port with a fixed number, as those of Apache Kafka do.
+pub(super) fn is_absent(brokers: &ClusterBrokers) -> bool {
+    let mut entries = brokers.configs.iter().flat_map(|it| &it.1);
+    let has_port = entries.any(|it| {
+        let setting = it.value.as_deref().filter(|_| it.name == ADDRESS);
+        setting.is_some_and(|it| !urls_of(it, "localhost", true).is_empty())
+    });
+    !brokers.configs.is_empty() && !has_port
 }
 
 /// Returns at least one URL.
@@ -98,6 +129,10 @@ fn discover(brokers: &ClusterBrokers) -> Result<BTreeSet<String>, String> {
         // Only an address of this machine can be bound. Nothing is sent.
         let is_local = UdpSocket::bind((host.as_str(), 0)).is_ok();
         urls.extend(urls_of(setting, host, is_local));
+        let advertised = entries.iter().filter(|it| it.name == ADVERTISED_URL);
+        urls.extend(
+            advertised.filter_map(|it| Some(it.value.as_ref()?.trim_end_matches('/').to_owned())),
+        );
         why = format!(
             "the brokers report no HTTP port that this machine can reach ({ADDRESS}={})",
             escaped(setting)
@@ -133,7 +168,7 @@ fn urls_of(setting: &str, advertised: &str, is_local: bool) -> Vec<String> {
     urls
 }
 
-pub(in crate::commands) async fn open_verified(
+async fn open_verified(
     client: &Client,
     cluster_id: &str,
     url: String,

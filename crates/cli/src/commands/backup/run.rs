@@ -292,23 +292,27 @@ async fn require_readable(client: &Client, ranges: &OffsetRanges) -> Result<(), 
     )))
 }
 
-/// A registry that cannot be read fails the backup only if the user has named it.
+/// Returns `None` if the cluster has no registry of its own.
 async fn read_schemas(client: &Client, url: Option<&str>) -> Result<Option<String>, CommandError> {
     let brokers = ClusterBrokers::read(client).await?;
-    let exported = match registry::find(client, &brokers, url).await {
+    if url.is_none() && registry::is_absent(&brokers) {
+        message!(
+            "ottla: schemas are not in the backup: the cluster has no built-in schema registry, or no fixed HTTP port"
+        );
+        return Ok(None);
+    }
+    let found = match url {
+        Some(_) => registry::find(client, &brokers, url).await,
+        None => Box::pin(registry::find_own(client)).await,
+    };
+    let exported = match found {
         Ok(found) => registry::export(client, &found).await,
         Err(why) => Err(why),
     };
-    match exported {
-        Ok(schemas) => Ok(Some(schemas)),
-        Err(why) if url.is_some() => Err(CommandError::Failed(why)),
-        Err(why) => {
-            message!("ottla: schemas are not in the backup: {why}");
-            message!(
-                "ottla: to include the schemas, set --registry to the URL of an Ottla broker's HTTP port; \
-                 otherwise, save them separately and use --skip schemas"
-            );
-            Ok(None)
-        }
-    }
+    exported.map(Some).map_err(|why| {
+        CommandError::Failed(format!(
+            "cannot back up the schemas: {why}; set --registry to the URL of an Ottla broker's HTTP port, or save them \
+             separately and add --skip schemas"
+        ))
+    })
 }

@@ -43,6 +43,8 @@ pub(crate) enum CaptureCommand {
     View(ViewCaptureArgs),
     /// List the captures with their states
     List(crate::commands::job::ListJobsArgs),
+    #[command(flatten)]
+    Job(crate::commands::job::JobOfKindCommand),
 }
 
 /// Create a capture, which turns each committed record into exactly one row
@@ -165,6 +167,7 @@ impl CaptureOptions {
 impl CaptureCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            CaptureCommand::Job(command) => command.run(JobKind::Capture).await,
             CaptureCommand::List(command) => command.run(Some(JobKind::Capture)).await,
             CaptureCommand::Create(command) => command.run().await,
             CaptureCommand::Update(UpdateCaptureArgs { job, options }) => {

@@ -1,19 +1,24 @@
 //! `ottla config alter`.
 
 use clap::{ArgGroup, Args};
-use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
+use ottla_client::Client;
+use ottla_client::admin::{AlterConfigOp, ConfigEffect, ConfigOperation, ConfigResource};
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use serde_json::json;
 
-use super::resource::ConfigResourceArgs;
+use super::resource::{ConfigResourceArgs, connect_for};
 use crate::commands::function::placement::require_java_placement;
+use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::properties::{Property, parse_config, suggest_topic_configs};
 use crate::quantities::counted;
 
 /// Change configs atomically: either all changes are applied, or none
+///
+/// The command prints the old and the new values. It asks for confirmation if the new ones let the brokers delete records at once.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("changes").required(true).multiple(true),
@@ -43,13 +48,16 @@ pub(crate) struct AlterConfigArgs {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_config, group = "changes")]
     subtract: Vec<Property>,
 
-    /// Validate the changes without applying them
+    /// Validate and show the changes without applying them
     #[arg(long)]
     dry_run: bool,
 
     /// Print the result as a JSON object
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,
@@ -59,7 +67,7 @@ impl AlterConfigArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let resource = self.resource.resolve()?;
         let changes = self.changes();
-        let client = self.connect.client_without_settings().await?;
+        let client = connect_for(&self.connect, &resource).await?;
         let admin = client.admin();
         if let ConfigResource::Topic(topic) = &resource
             && (self.set.iter())
@@ -67,22 +75,77 @@ impl AlterConfigArgs {
         {
             require_java_placement(&client, topic).await?;
         }
-        let altered = admin.alter_configs(&resource, &changes, self.dry_run).await;
-        if altered.is_err() && matches!(resource, ConfigResource::Topic(_)) {
-            suggest_topic_configs(changes.iter().map(|it| &it.name));
+        let alter = async |is_dry_run| {
+            let altered = admin.alter_configs(&resource, &changes, is_dry_run).await;
+            if altered.is_err() && matches!(resource, ConfigResource::Topic(_)) {
+                suggest_topic_configs(changes.iter().map(|it| &it.name));
+            }
+            altered
+        };
+        alter(true).await?;
+        let effects = admin.config_effects(&resource, &changes).await?;
+        effects
+            .iter()
+            .for_each(|it| message!("{}", escaped(&it.to_string())));
+        if matches!(resource, ConfigResource::Topic(_)) {
+            suggest_topic_configs(
+                effects
+                    .iter()
+                    .filter(|it| it.was_not_set)
+                    .map(|it| &it.name),
+            );
         }
-        altered?;
+        self.warn_of_loss(&client, &resource, &effects).await?;
+        if !self.dry_run {
+            alter(false).await?;
+        }
+        self.report(&resource, &effects)
+    }
+
+    async fn warn_of_loss(
+        &self,
+        client: &Client,
+        resource: &ConfigResource,
+        effects: &[ConfigEffect],
+    ) -> Result<(), CommandError> {
+        let now_ms = ottla_platform::clock::system().now_ms();
+        let topics = match client
+            .admin()
+            .topics_losing_records(resource, effects, now_ms)
+            .await
+        {
+            Ok(topics) if topics.is_empty() => return Ok(()),
+            Ok(topics) => topics.join(", "),
+            Err(error) => format!(
+                "topics that could not be checked ({})",
+                escaped(&error.to_string())
+            ),
+        };
+        message!("the new values let the brokers delete existing records of {topics}");
+        if self.dry_run {
+            return Ok(());
+        }
+        self.confirm
+            .ask_on_cluster(client, &format!("change {resource} and lose these records"))
+    }
+
+    fn report(
+        &self,
+        resource: &ConfigResource,
+        effects: &[ConfigEffect],
+    ) -> Result<(), CommandError> {
+        let made = || effects.iter().filter(|it| !it.was_not_set);
         if self.json {
             let mut output = Output::new();
-            let names: Vec<&str> = changes.iter().map(|change| change.name.as_str()).collect();
             output.json(&json!({
                 "resource": resource.to_string(),
-                "changed": names,
+                "changed": Vec::from_iter(made().map(|it| &it.name)),
+                "values": Vec::from_iter(made().map(|it| json!({"name": it.name, "old": it.old, "new": it.new}))),
                 "dry_run": self.dry_run,
             }))?;
             return Ok(output.finish()?);
         }
-        let count = counted(changes.len(), "change");
+        let count = counted(made().count(), "change");
         if self.dry_run {
             message!("{resource}: {count} would be made");
         } else {

@@ -4,7 +4,7 @@ use clap::Args;
 use ottla_client::admin::{ConfigEntry, ConfigSource};
 use serde_json::{Value, json};
 
-use super::resource::ConfigResourceArgs;
+use super::resource::{ConfigResourceArgs, connect_for};
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -38,7 +38,7 @@ pub(crate) struct DescribeConfigArgs {
 impl DescribeConfigArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let resource = self.resource.resolve()?;
-        let client = self.connect.client_without_settings().await?;
+        let client = connect_for(&self.connect, &resource).await?;
         let entries = client.admin().describe_configs(&resource, self.all).await?;
         let mut output = Output::new();
         let shown: Vec<ConfigEntry> = entries

@@ -1,9 +1,11 @@
 //! The resource that has the configs, as two arguments: `topic orders`, `broker 1`, `broker --default`.
 
 use clap::{Args, ValueEnum};
+use ottla_client::Client;
 use ottla_client::admin::ConfigResource;
 use ottla_protocol::NodeId;
 
+use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 
 /// The arguments that all subcommands share.
@@ -59,6 +61,22 @@ impl ConfigResourceArgs {
             ConfigResourceKind::BrokerLogger => ConfigResource::BrokerLogger(id()?),
         })
     }
+}
+
+/// Connects. It fails at once if only a broker that is not in service could respond.
+pub(super) async fn connect_for(
+    connect: &ConnectArgs,
+    resource: &ConfigResource,
+) -> Result<Client, CommandError> {
+    let client = connect.client_without_settings().await?;
+    if let ConfigResource::Broker(id) | ConfigResource::BrokerLogger(id) = resource
+        && !client.view().brokers.contains_key(id)
+    {
+        return Err(CommandError::Failed(format!(
+            "broker {id} does not exist, or is not in service: `ottla cluster describe` lists the brokers"
+        )));
+    }
+    Ok(client)
 }
 
 #[cfg(test)]

@@ -58,6 +58,9 @@ pub(super) enum FormatToken {
 }
 
 pub(super) fn parse_template(text: &str) -> Result<RecordFormat, String> {
+    if text == "json" {
+        return Ok(RecordFormat::Json);
+    }
     let mut pieces = Vec::new();
     let mut plain = Vec::new();
     let mut rest = text.chars();
@@ -83,6 +86,9 @@ pub(super) fn parse_template(text: &str) -> Result<RecordFormat, String> {
             pieces.push(FormatToken::Text(std::mem::take(&mut plain)));
         }
         pieces.push(piece);
+    }
+    if pieces.is_empty() {
+        return Err("the template has no token, such as %s for the value; for other formats, use --json, --csv or --pretty".to_owned());
     }
     if !plain.is_empty() {
         pieces.push(FormatToken::Text(plain));
@@ -318,12 +324,12 @@ mod tests {
     fn a_template_takes_every_token_and_escape() {
         assert_eq!(formatted("%t/%p@%o %T [%h]"), "t/3@42 1000 [a=1,b=null]");
         assert_eq!(formatted("%k:%K %s:%S"), "null:-1 v:1");
-        assert_eq!(formatted("ü %%\\t\\\\\\n"), "ü %\t\\\n");
+        assert_eq!(formatted("ü %%%s\\t\\\\\\n"), "ü %v\t\\\n");
     }
 
     #[test]
     fn invalid_templates_are_errors() {
-        for template in ["%", "%x", "\\", "\\q"] {
+        for template in ["%", "%x", "\\", "\\q", "text", "%%"] {
             assert!(parse_template(template).is_err(), "{template}");
         }
     }

@@ -29,7 +29,7 @@ const PATH_CHECK_RECORDS: u64 = 1000;
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Output", group = ArgGroup::new("output"))]
 pub(in crate::commands) struct PrintArgs {
-    /// The output template for each record; see the format tokens below [default: %s\n]
+    /// The output template for each record; see the format tokens below. The word json means --json [default: %s\n]
     #[arg(long, value_name = "TEMPLATE", value_parser = parse_template, group = "output")]
     format: Option<RecordFormat>,
 

@@ -1,5 +1,6 @@
 //! The command.
 
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::builder::ArgPredicate::IsPresent;
@@ -233,6 +234,14 @@ impl ConsumeArgs {
     ) -> Result<RangeReader<'a>, CommandError> {
         let starts = self.starts(source, partitions).await?;
         if !self.has_end() {
+            if self.offset.is_none()
+                && self.from == ConsumeStart::Latest
+                && io::stderr().is_terminal()
+            {
+                message!(
+                    "waiting for new records; to print earlier ones, add --from earliest or --last 10"
+                );
+            }
             return Ok(RangeReader::new(source, starts, None));
         }
         let ends = source

@@ -15,7 +15,7 @@ use ottla_protocol::extensions::job_definition::{
 use serde_json::json;
 
 use super::program::read_module;
-use crate::confirm::ConfirmArgs;
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -62,7 +62,7 @@ pub(crate) struct DeleteModuleArgs {
     hash: String,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,

@@ -18,7 +18,7 @@ use crate::failure::CommandError;
 
 /// Filter, change and route the records of a topic with a jq program or a WebAssembly module
 ///
-/// The brokers run a function as a job, so `ottla job` lists, describes, pauses and deletes it.
+/// The brokers run a function as a job, so the commands of `ottla job` apply to it too.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FunctionCommand {
     Create(CreateFunctionArgs),
@@ -26,6 +26,8 @@ pub(crate) enum FunctionCommand {
     Test(TestFunctionArgs),
     /// List the functions with their states
     List(crate::commands::job::ListJobsArgs),
+    #[command(flatten)]
+    Job(crate::commands::job::JobOfKindCommand),
     #[command(subcommand)]
     Module(ModuleCommand),
 }
@@ -98,6 +100,7 @@ pub(crate) struct UpdateFunctionArgs {
 impl FunctionCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            FunctionCommand::Job(command) => command.run(JobKind::Function).await,
             FunctionCommand::List(command) => command.run(Some(JobKind::Function)).await,
             FunctionCommand::Create(command) => command.run().await,
             FunctionCommand::Update(command) => command.run().await,

@@ -87,6 +87,10 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long)]
     execute: bool,
 
+    /// Change nothing, as without --execute
+    #[arg(long = "dry-run", id = "dry_run", conflicts_with = "execute")]
+    _is_default: bool,
+
     /// Print one JSON object per partition
     #[arg(long)]
     json: bool,

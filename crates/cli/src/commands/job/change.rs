@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::run::JobArgs;
 use super::show::pending;
 use crate::commands::consume::start::{ConsumeStart, parse_from};
-use crate::confirm::ConfirmArgs;
+use crate::confirm::{ConfirmArgs, ConfirmOrDryRunArgs};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::topic_configs::alteration;
@@ -42,7 +42,7 @@ pub(crate) struct SkipRecordArgs {
     records: Vec<(i32, Offset)>,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 }
 
 /// Delete a job with its position; its topics, their records and its table are kept
@@ -53,17 +53,17 @@ pub(crate) struct SkipRecordArgs {
 #[derive(Args, Debug)]
 pub(crate) struct DeleteJobArgs {
     #[command(flatten)]
-    job: JobArgs,
+    pub(super) job: JobArgs,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 }
 
 /// Continue after a pause or a restore, or make a function or a push subscription try a failed record again
 #[derive(Args, Debug)]
 pub(crate) struct ResumeJobArgs {
     #[command(flatten)]
-    job: JobArgs,
+    pub(super) job: JobArgs,
 
     /// Make a capture continue at other offsets: earliest, latest, a time, or table for those that its table has
     #[arg(long, value_name = "START", value_parser = parse_restart, allow_hyphen_values = true)]
@@ -258,7 +258,7 @@ impl SkipRecordArgs {
 async fn skip_missed(
     client: &Client,
     job: JobDescription,
-    confirm: &ConfirmArgs,
+    confirm: &ConfirmOrDryRunArgs,
 ) -> Result<(), CommandError> {
     let (name, group) = (job.job.name.clone(), ConfigResource::Group(job.job.group()));
     let what = format!("job {name} without the records that it has missed");

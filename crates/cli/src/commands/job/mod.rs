@@ -17,5 +17,5 @@ mod show;
 mod transfer;
 
 pub(crate) use retry::RetryCommand;
-pub(crate) use run::{JobArgs, JobCommand};
+pub(crate) use run::{JobArgs, JobCommand, JobOfKindCommand};
 pub(crate) use show::{ListJobsArgs, stopped_jobs, warn_of_pending_records};

@@ -29,6 +29,36 @@ pub(crate) enum JobCommand {
     Delete(change::DeleteJobArgs),
 }
 
+/// The commands of `ottla job` that `ottla function`, `push` and `capture` have too.
+#[derive(Debug, Subcommand)]
+pub(crate) enum JobOfKindCommand {
+    Describe(show::DescribeJobArgs),
+    /// Stop a job; its records keep waiting
+    Pause(JobArgs),
+    Resume(change::ResumeJobArgs),
+    Delete(change::DeleteJobArgs),
+}
+
+impl JobOfKindCommand {
+    /// Fails if the job is of another kind.
+    pub(in crate::commands) async fn run(self, kind: JobKind) -> Result<(), CommandError> {
+        let job = match &self {
+            JobOfKindCommand::Describe(command) => &command.job,
+            JobOfKindCommand::Pause(job) => job,
+            JobOfKindCommand::Resume(command) => &command.job,
+            JobOfKindCommand::Delete(command) => &command.job,
+        };
+        job.open_as(kind).await?;
+        let command = match self {
+            JobOfKindCommand::Describe(command) => JobCommand::Describe(command),
+            JobOfKindCommand::Pause(job) => JobCommand::Pause(job),
+            JobOfKindCommand::Resume(command) => JobCommand::Resume(command),
+            JobOfKindCommand::Delete(command) => JobCommand::Delete(command),
+        };
+        Box::pin(command.run()).await
+    }
+}
+
 /// What every command for one job takes.
 #[derive(Args, Debug)]
 pub(crate) struct JobArgs {

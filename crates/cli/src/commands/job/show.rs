@@ -43,7 +43,7 @@ pub(crate) struct DescribeJobArgs {
     json: bool,
 
     #[command(flatten)]
-    job: JobArgs,
+    pub(super) job: JobArgs,
 }
 
 impl ListJobsArgs {

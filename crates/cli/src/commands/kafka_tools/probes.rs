@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Parser;
-use ottla_client::Client;
 use ottla_client::cluster::BrokerNode;
 use ottla_http_client::{fetch, parse_url};
 use ottla_platform::seed::Random;
@@ -13,6 +12,7 @@ use ottla_protocol::api::ApiSpec;
 use tokio::time::{sleep, timeout};
 
 use super::connection::ToolConnection;
+use crate::connect::open_client;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::properties::ClientProperty;
@@ -29,7 +29,7 @@ pub(super) struct ApiVersionsTool {
 
 impl ApiVersionsTool {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let client = Client::connect(self.connection.args()?.settings()?).await?;
+        let client = open_client(self.connection.args()?.settings()?).await?;
         let mut output = Output::new();
         for BrokerNode { id, address, rack } in client.view().brokers.values() {
             let name = format!(

@@ -10,7 +10,7 @@ use ottla_links::operator::{LinkHandle, names_of_links};
 use ottla_protocol::extensions::links::{self, LinkSettings, check_link_name};
 
 use super::handle::{LinkArgs, SourceArgs, connect_to_source, context, show_round};
-use crate::confirm::ConfirmArgs;
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::findings::some_of;
@@ -70,7 +70,7 @@ pub(crate) struct AlterLinkArgs {
 #[derive(Args, Debug)]
 pub(crate) struct DeleteLinkArgs {
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 
     #[command(flatten)]
     link: LinkArgs,

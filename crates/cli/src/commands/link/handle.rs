@@ -12,7 +12,7 @@ use ottla_links::operator::{ChangeOptions, LinkHandle, Notifier, OperatorError};
 use ottla_platform::clock;
 use ottla_protocol::extensions::links::RoundKind;
 
-use crate::connect::ConnectArgs;
+use crate::connect::{ConnectArgs, open_client};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::properties;
@@ -101,7 +101,7 @@ impl SourceArgs {
 }
 
 pub(super) async fn connect_to_source(config: ClientConfig) -> Result<Client, CommandError> {
-    Client::connect(config).await.map_err(|error| {
+    open_client(config).await.map_err(|error| {
         CommandError::failed(format!(
             "cannot connect to the source (see --source-config): {error}"
         ))

@@ -170,6 +170,19 @@ impl MovePartitionArgs {
         let client = self.connect.client_without_settings().await?;
         let partitions = selection::partitions(&client, &self.partitions).await?;
         let (view, ongoing) = (client.view(), client.admin().list_reassignments().await?);
+        let brokers = client.admin().describe_cluster().await?.brokers;
+        for (position, id) in self.replicas.iter().enumerate() {
+            if self.replicas[..position].contains(id) {
+                return Err(CommandError::Failed(format!(
+                    "--replicas lists broker {id} twice"
+                )));
+            }
+            if !brokers.iter().any(|it| it.broker.id.0 == *id) {
+                return Err(CommandError::Failed(format!(
+                    "broker {id} does not exist: `ottla cluster describe` lists the brokers"
+                )));
+            }
+        }
         let mut moves = Vec::new();
         for it in &partitions {
             let all = view

@@ -1,7 +1,6 @@
 //! Encodes keys and values, and makes a record from the JSON that `ottla consume --json` prints.
 
 use std::borrow::Cow;
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
@@ -129,6 +128,13 @@ pub(super) struct RecordBuilder {
 }
 
 impl EncodingArgs {
+    pub(super) fn names_value_format(&self) -> bool {
+        self.encode
+            || self.value_format.is_some()
+            || self.value_schema.is_some()
+            || self.value_message.is_some()
+    }
+
     async fn encoder(
         &self,
         topic: &str,
@@ -184,22 +190,18 @@ impl RecordBuilder {
         })
     }
 
-    /// Call it after JSON was sent without a schema. For a script that has not named a registry, none is looked for.
-    pub(super) async fn hint_at_encoding(&mut self) {
+    /// Fails if the topic's values have a schema. Call it before a value is sent for which the user has named no format.
+    pub(super) async fn check_without_schema(&mut self) -> Result<(), CommandError> {
         const LOOKUP_MAX: Duration = Duration::from_secs(2);
-        let has_schema = matches!(
-            self.encoders[RecordPart::Value as usize],
-            Some(PartEncoder::Schema(..))
-        );
-        if has_schema || !(self.schemas.has_url() || io::stderr().is_terminal()) {
-            return;
-        }
         let subject = format!("{}-value", self.topic);
+        // Many clusters have no registry that this user can read.
         if let Ok(Ok(Some(_))) = timeout(LOOKUP_MAX, Box::pin(self.schemas.named(&subject))).await {
-            message!(
-                "hint: the JSON was sent as text, although the subject {subject} has a schema; to use it, add --encode"
-            );
+            return Err(CommandError::Usage(format!(
+                "nothing was sent, because consumers expect the schema of the subject {subject}: add --encode to use it, or \
+                 --value-format text to send the values as they are"
+            )));
         }
+        Ok(())
     }
 
     /// Whether values are sent as they are.

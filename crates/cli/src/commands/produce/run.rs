@@ -158,7 +158,8 @@ struct RecordSender {
     hints: Option<InputHints>,
     /// What to say when the broker has created the topic.
     creation_note: Option<String>,
-    has_sent_json: bool,
+    /// Until the first value, if the user has not said how values are encoded.
+    checks_schema: bool,
 }
 
 /// The codecs by name.
@@ -244,7 +245,9 @@ impl ProduceArgs {
             progress: TransferProgress::start(is_interactive),
             hints: (sends_lines && !self.connect.is_for_kafka_tool()).then(InputHints::default),
             creation_note: self.creation_note(&client).await,
-            has_sent_json: false,
+            checks_schema: !self.encoding.names_value_format()
+                && !matches!(self.input, InputKind::Records | InputKind::File)
+                && !self.connect.is_for_kafka_tool(),
         };
         let sent = self.send_all(batches, &mut sender).await;
         // Records that were sent before a failure are still delivered and reported.
@@ -269,12 +272,6 @@ impl ProduceArgs {
         })?;
         sender.producer.close().await;
         sender.hints.iter().for_each(InputHints::finish);
-        if sender.has_sent_json
-            && self.input != InputKind::Records
-            && !self.connect.is_for_kafka_tool()
-        {
-            sender.builder.hint_at_encoding().await;
-        }
         tracing::debug!(records = delivered, "All records were delivered");
         Ok(())
     }
@@ -434,13 +431,20 @@ impl ProduceArgs {
                 if let Some(key) = &fixed_key {
                     record.key = key.as_deref().map(Into::into);
                 }
+                // A value that names its schema begins with a zero byte.
+                let is_plain = record
+                    .value
+                    .as_ref()
+                    .is_some_and(|it| it.first() != Some(&0));
+                if is_plain && std::mem::take(&mut sender.checks_schema) {
+                    sender.builder.check_without_schema().await?;
+                }
                 let delivery = self
                     .send(&record, &sender.producer)
                     .await
                     .map_err(on_line)?;
                 sender.deliveries.push(delivery).await?;
                 sender.progress.add(line.len());
-                sender.has_sent_json |= record.value.is_some_and(|it| it.starts_with(b"{"));
                 sender.hints.iter_mut().for_each(|it| it.look_at(line));
                 if let Some(note) = sender.creation_note.take() {
                     message!("{note}");

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 use ottla_client::Address;
 
-use crate::confirm::ConfirmArgs;
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::failure::CommandError;
 use crate::profiles::{ClusterProfile, Profiles};
 use crate::properties::{ClientProperty, ClientPropertyParser};
@@ -94,7 +94,7 @@ pub(crate) struct RemoveProfileArgs {
     name: String,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 }
 
 impl RemoveProfileArgs {

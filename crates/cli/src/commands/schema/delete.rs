@@ -4,8 +4,8 @@ use clap::Args;
 use ottla_http_client::Method;
 
 use super::file::version_path;
-use super::registry::{RegistryArgs, segment};
-use crate::confirm::ConfirmArgs;
+use super::registry::{RegistryArgs, RegistryConnection, segment};
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 
@@ -32,7 +32,7 @@ pub(crate) struct DeleteSchemaArgs {
     permanent: bool,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 
     #[command(flatten)]
     registry: RegistryArgs,
@@ -71,6 +71,14 @@ impl DeleteSchemaArgs {
                 format!("/subjects/{}", segment(&self.subject)),
             ),
         };
+        let listing = if self.version.is_some() {
+            ""
+        } else {
+            "/versions"
+        };
+        let existing = format!("{path}{listing}?deleted={}", self.permanent);
+        registry.call(Method::GET, &existing, None).await?;
+        self.check_references(&registry).await?;
         let how = if self.permanent { "permanently " } else { "" };
         self.confirm.ask(&format!(
             "{how}delete {what} in the registry at {}",
@@ -86,6 +94,33 @@ impl DeleteSchemaArgs {
             registry.call(Method::DELETE, &path, None).await?;
         }
         message!("{how}deleted {what}");
+        Ok(())
+    }
+
+    /// The registry would reject the deletion, so a dry run has to fail too.
+    async fn check_references(&self, registry: &RegistryConnection) -> Result<(), CommandError> {
+        let all = format!("/subjects/{}/versions", segment(&self.subject));
+        let versions: Vec<i32> = match self.version {
+            Some(version) => vec![version],
+            None => {
+                let listed = registry
+                    .find(Method::GET, &all, None)
+                    .await?
+                    .unwrap_or_default();
+                serde_json::from_value(listed).unwrap_or_default()
+            }
+        };
+        for version in versions {
+            let users = registry
+                .find(Method::GET, &format!("{all}/{version}/referencedby"), None)
+                .await?;
+            if let Some(id) = users.as_ref().and_then(|it| it.get(0)) {
+                return Err(CommandError::Failed(format!(
+                    "schema {id} has a reference to version {version} of {}: delete that schema first",
+                    escaped(&self.subject)
+                )));
+            }
+        }
         Ok(())
     }
 }

@@ -90,7 +90,8 @@ pub(in crate::commands) fn detect_type(
     let extension = path
         .and_then(Path::extension)
         .map(|it| it.to_string_lossy().to_ascii_lowercase());
-    let json: Option<Value> = serde_json::from_str(text).ok();
+    let parsed = serde_json::from_str::<Value>(text);
+    let json = parsed.as_ref().ok();
     let has = |name: &str| json.as_ref().is_some_and(|it| it.get(name).is_some());
     match extension.as_deref() {
         Some("avsc" | "avro") => Ok(SchemaType::Avro),
@@ -107,9 +108,13 @@ pub(in crate::commands) fn detect_type(
         _ if json.is_none() && text.contains("message ") && !text.trim_start().starts_with('{') => {
             Ok(SchemaType::Protobuf)
         }
-        _ => Err(
-            "cannot tell the schema's type: specify avro, protobuf or json as its type".to_owned(),
-        ),
+        _ => Err(match parsed {
+            Err(error) if text.trim_start().starts_with(['{', '[']) => {
+                format!("the schema is not valid JSON: {error}")
+            }
+            _ => "cannot tell the schema's type: specify avro, protobuf or json as its type"
+                .to_owned(),
+        }),
     }
 }
 

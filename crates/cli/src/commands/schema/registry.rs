@@ -4,19 +4,17 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use clap::builder::StringValueParser;
-use ottla_client::{Address, Client, ClientConfig, HttpSecurity};
+use ottla_client::{Client, ClientConfig, HttpSecurity};
 use ottla_http_client::{HeaderValue, Method, StatusCode, parse_url, transfer, transfer_json};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
-use crate::commands::backup::brokers::ClusterBrokers;
-use crate::commands::backup::registry::{find, named_url, open_verified};
-use crate::connect::ConnectArgs;
+use crate::commands::backup::registry::{find_own, named_url};
+use crate::connect::{ConnectArgs, open_client};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::sourced::{Sourced, SourcedParser};
 
-const DEFAULT_PORT: u16 = 9680;
 /// Of a response that is not the document.
 const REJECTION_BYTES_MAX: usize = 64 << 10;
 const JSON_BYTES_MAX: usize = 64 << 20;
@@ -60,7 +58,7 @@ impl RegistryArgs {
         if let Some(url) = self.url.named(&self.connect, &settings)? {
             return RegistryConnection::at(&url, &settings).await;
         }
-        Box::pin(registry_of(&Client::connect(settings).await?)).await
+        Box::pin(registry_of(&open_client(settings).await?)).await
     }
 }
 
@@ -103,27 +101,12 @@ impl RegistryUrlArg {
     }
 }
 
-/// The usual port is tried first, because reading the brokers' configs needs a permission.
 async fn registry_of(client: &Client) -> Result<RegistryConnection, CommandError> {
-    let cluster_id = client.view().cluster_id.clone().unwrap_or_default();
-    let usual = open_verified(client, &cluster_id, default_url(client.config()), false);
-    if let Ok(registry) = Box::pin(usual).await {
-        return Ok(registry);
-    }
-    let brokers = ClusterBrokers::read(client).await?;
-    Box::pin(find(client, &brokers, None)).await.map_err(|why| {
+    Box::pin(find_own(client)).await.map_err(|why| {
         CommandError::Failed(format!(
             "cannot find the schema registry: {why}; name it with --registry"
         ))
     })
-}
-
-fn default_url(settings: &ClientConfig) -> String {
-    let address = settings
-        .bootstrap
-        .first()
-        .map(|it| Address::new(&it.host, DEFAULT_PORT).to_string());
-    format!("http://{}", address.unwrap_or_default())
 }
 
 impl RegistryConnection {

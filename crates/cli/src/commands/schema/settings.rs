@@ -49,6 +49,10 @@ struct RegistrySettingArgs {
     #[arg(long, conflicts_with = "set", requires = "subject")]
     unset: bool,
 
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
     #[command(flatten)]
     registry: RegistryArgs,
 }
@@ -81,10 +85,17 @@ impl RegistrySettingArgs {
         {
             message!("note: subject {} has no schemas", escaped(subject));
         }
-        let path = self.subject.map_or(directory.to_owned(), |it| {
-            format!("{directory}/{}", segment(&it))
+        let path = self.subject.as_ref().map_or(directory.to_owned(), |it| {
+            format!("{directory}/{}", segment(it))
         });
-        if let Some(value) = self.set {
+        let in_effect = async || {
+            let settings = registry
+                .call(Method::GET, &format!("{path}?defaultToGlobal=true"), None)
+                .await?;
+            Ok::<_, CommandError>(settings[shown_as].as_str().unwrap_or_default().to_owned())
+        };
+        let old = in_effect().await?;
+        if let Some(value) = &self.set {
             registry
                 .call(
                     Method::PUT,
@@ -95,11 +106,15 @@ impl RegistrySettingArgs {
         } else if self.unset {
             registry.call(Method::DELETE, &path, None).await?;
         }
-        let settings = registry
-            .call(Method::GET, &format!("{path}?defaultToGlobal=true"), None)
-            .await?;
-        let mut output = Output::new();
-        output.line(settings[shown_as].as_str().unwrap_or_default())?;
+        let (new, mut output) = (in_effect().await?, Output::new());
+        if new != old {
+            message!("{sent_as}: {} -> {}", escaped(&old), escaped(&new));
+        }
+        if self.json {
+            output.json(&json!({"subject": self.subject, sent_as: new}))?;
+        } else {
+            output.line(&new)?;
+        }
         Ok(output.finish()?)
     }
 }

@@ -9,7 +9,7 @@ use ottla_protocol::{ErrorCode, NodeId};
 use serde::de::DeserializeOwned;
 
 use crate::confirm::ConfirmArgs;
-use crate::connect::ConnectArgs;
+use crate::connect::{ConnectArgs, open_client};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -43,7 +43,7 @@ impl StoreArgs {
     pub(super) async fn connect(&self) -> Result<StoreSession<'_>, CommandError> {
         let mut config = self.connect.settings()?;
         config.request_timeout = config.request_timeout.max(REQUEST_TIMEOUT_MIN);
-        let client = Client::connect(config).await?;
+        let client = open_client(config).await?;
         let (mut brokers, mut fenced) = (Vec::new(), Vec::new());
         for described in client.admin().describe_cluster().await?.brokers {
             let list = if described.is_fenced {

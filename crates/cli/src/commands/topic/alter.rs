@@ -1,8 +1,10 @@
 //! `ottla topic alter`: adds partitions, or changes the replication factor.
 
+use std::collections::BTreeMap;
+
 use clap::{ArgGroup, Args};
 use ottla_client::Client;
-use ottla_client::admin::NewPartitions;
+use ottla_client::admin::{ConfigResource, NewPartitions};
 use serde_json::json;
 
 use crate::commands::partition::moves::MoveOptions;
@@ -18,7 +20,8 @@ use crate::topic_names::explained;
 /// Add partitions to topics, or change their replication factor
 ///
 /// After you add partitions, new records may go to a different partition than earlier records with the same key.
-/// `ottla topic grow` adds partitions and keeps the order of each key.
+/// `ottla topic grow` adds partitions and keeps the order of each key. For a compacted topic with records, the command asks
+/// for confirmation. To change a topic's configs, use `ottla config alter topic`.
 ///
 /// New replicas go to the racks and brokers that have the fewest. When replicas are removed, those that are not in
 /// sync go first, and the command asks for confirmation.
@@ -37,11 +40,15 @@ pub(crate) struct AlterTopicArgs {
     partitions: Option<i32>,
 
     /// The new number of replicas of each partition
-    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..), group = "change")]
+    #[arg(short, long, visible_alias = "replicas", value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..), group = "change")]
     replication_factor: Option<u16>,
 
+    /// Only there to name the right command
+    #[arg(short, long, hide = true, group = "change")]
+    config: Vec<String>,
+
     /// Validate the request, or show the new replicas, without changing anything
-    #[arg(long, alias = "dry-run")]
+    #[arg(long = "dry-run", alias = "validate-only")]
     validate_only: bool,
 
     /// Print one JSON object per topic
@@ -60,6 +67,11 @@ pub(crate) struct AlterTopicArgs {
 
 impl AlterTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        if !self.config.is_empty() {
+            let advice =
+                "to change a config, run `ottla config alter topic TOPIC --set NAME=VALUE`";
+            return Err(CommandError::Usage(advice.to_owned()));
+        }
         let client = self.connect.client_without_settings().await?;
         match self.partitions {
             Some(total) => self.add_partitions(&client, total).await,
@@ -118,6 +130,55 @@ impl AlterTopicArgs {
         self.options.execute(client, &moves).await
     }
 
+    /// Asks before keys of a compacted topic move. Returns the number of partitions of each topic that can be described.
+    async fn warn_of_moving_keys(
+        &self,
+        client: &Client,
+        wanted: &[NewPartitions],
+    ) -> Result<BTreeMap<String, usize>, CommandError> {
+        let (admin, mut counts, mut compacted) = (client.admin(), BTreeMap::new(), Vec::new());
+        let validated = admin.create_partitions(wanted, true).await?;
+        // The change itself reports the errors.
+        for (name, _) in self.names.iter().zip(validated).filter(|it| it.1.is_ok()) {
+            let Ok(topic) = admin.describe_topic(name).await else {
+                continue;
+            };
+            counts.insert(name.clone(), topic.partitions.len());
+            if !admin.has_records(&topic).await {
+                continue;
+            }
+            let configs = admin
+                .describe_configs(&ConfigResource::Topic(name.clone()), false)
+                .await;
+            let policy = configs
+                .iter()
+                .flatten()
+                .find(|it| it.name == "cleanup.policy");
+            if policy
+                .and_then(|it| it.value.as_ref())
+                .is_some_and(|it| it.contains("compact"))
+            {
+                message!(
+                    "topic {name} is compacted and has records: most keys move to another partition, and their old values stay \
+                     where they are"
+                );
+                compacted.push(name.as_str());
+            } else {
+                message!(
+                    "note: most keys of topic {name} move to another partition; `ottla topic grow` keeps their order"
+                );
+            }
+        }
+        if !compacted.is_empty() && !self.validate_only {
+            let what = format!(
+                "add partitions to {}, which cannot be undone,",
+                compacted.join(", ")
+            );
+            self.confirm.ask_on_cluster(client, &what)?;
+        }
+        Ok(counts)
+    }
+
     async fn add_partitions(&self, client: &Client, total: i32) -> Result<(), CommandError> {
         let wanted = self.names.iter().map(|name| NewPartitions {
             topic: name.clone(),
@@ -125,6 +186,7 @@ impl AlterTopicArgs {
             assignments: Vec::new(),
         });
         let wanted: Vec<NewPartitions> = wanted.collect();
+        let before = self.warn_of_moving_keys(client, &wanted).await?;
         let outcomes = client
             .admin()
             .create_partitions(&wanted, self.validate_only)
@@ -136,14 +198,23 @@ impl AlterTopicArgs {
             .zip(outcomes)
             .map(|(name, outcome)| outcome.map(|()| name));
         report_each(outcomes, |name| {
+            let old = before.get(name);
+            let instead = old
+                .map(|it| format!(" instead of {it}"))
+                .unwrap_or_default();
             if self.json {
-                let object =
-                    json!({"name": name, "partitions": total, "validate_only": self.validate_only});
+                let object = json!({"name": name, "partitions": total, "old_partitions": old, "validate_only": self.validate_only});
                 output.json(&object)?;
             } else if self.validate_only {
-                message!("topic {name} would have {}", counted(total, "partition"));
+                message!(
+                    "topic {name} would have {}{instead}",
+                    counted(total, "partition")
+                );
             } else {
-                message!("topic {name} now has {}", counted(total, "partition"));
+                message!(
+                    "topic {name} now has {}{instead}",
+                    counted(total, "partition")
+                );
             }
             Ok(())
         })?;

@@ -30,7 +30,7 @@ pub(crate) struct CreateTopicArgs {
     partitions: Option<i32>,
 
     /// The number of replicas of each partition [default: chosen by the broker]
-    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
+    #[arg(short, long, visible_alias = "replicas", value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
 
     /// The replicas of each partition, preferred leader first; separate broker IDs with ':' and partitions with
@@ -47,7 +47,7 @@ pub(crate) struct CreateTopicArgs {
     if_not_exists: bool,
 
     /// Only check whether the topics could be created
-    #[arg(long)]
+    #[arg(long = "dry-run", alias = "validate-only")]
     validate_only: bool,
 
     /// Print one JSON object per topic

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::commands::job::warn_of_pending_records;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
@@ -50,6 +51,12 @@ pub(crate) struct DeleteTopicArgs {
 
 impl DeleteTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        if let Some(pattern) = self.names.iter().find(|it| it.contains('*')) {
+            return Err(CommandError::Usage(format!(
+                "{} is a pattern, but topics are deleted only by their names: `ottla topic list` shows which topics match it",
+                escaped(pattern)
+            )));
+        }
         self.check_internal_topics()?;
         let client = self.connect.client_without_settings().await?;
         let names: Vec<&str> = self.names.iter().map(String::as_str).collect();

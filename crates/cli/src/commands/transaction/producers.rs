@@ -11,7 +11,7 @@ use ottla_platform::clock;
 use serde_json::json;
 
 use super::run::describe_all;
-use crate::confirm::ConfirmArgs;
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::connect::ConnectArgs;
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
@@ -79,7 +79,7 @@ pub(crate) struct AbortHangingArgs {
     start_offset: i64,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,

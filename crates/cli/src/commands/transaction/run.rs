@@ -9,7 +9,7 @@ use ottla_protocol::ErrorCode;
 use serde_json::{Value, json};
 
 use super::producers;
-use crate::confirm::ConfirmArgs;
+use crate::confirm::ConfirmOrDryRunArgs;
 use crate::connect::ConnectArgs;
 use crate::durations::format_seconds;
 use crate::escape::escaped;
@@ -77,7 +77,7 @@ pub(crate) struct AbortTransactionArgs {
     id: String,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
+    confirm: ConfirmOrDryRunArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,

@@ -30,6 +30,10 @@ pub(crate) struct DiscardArgs {
     #[arg(long)]
     execute: bool,
 
+    /// Change nothing, as without --execute
+    #[arg(long = "dry-run", id = "dry_run", conflicts_with = "execute")]
+    _is_default: bool,
+
     /// Print the result as a JSON object
     #[arg(long)]
     json: bool,
