@@ -15,12 +15,16 @@ COPY . .
 # There is no .git in the context to tell it from.
 ARG OTTLA_COMMIT=
 # With --target, what is static is the program alone, and not the macros that the compiler loads.
-RUN target="$(rustc --print host-tuple)" \
+# The caches keep the compiled libraries. Ottla's own crates are always compiled again, because the times of the copied files do
+# not tell whether they have changed.
+RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
+    --mount=type=cache,target=/source/target,sharing=locked \
+    target="$(rustc --print host-tuple)" \
+    && cargo clean --locked --release --workspace --target "$target" \
     && RUSTFLAGS="-C target-feature=+crt-static -C relro-level=partial" \
        cargo build --locked --release --package ottla-cli --no-default-features --target "$target" \
     && apt-get update \
-    && docker/assemble.sh "target/$target/release/ottla" /image \
-    && rm -r target
+    && docker/assemble.sh "target/$target/release/ottla" /image
 
 FROM scratch AS assembled
 COPY . /image

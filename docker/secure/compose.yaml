@@ -4,7 +4,7 @@
 #   docker compose --file docker/secure/compose.yaml up --detach
 #   ottla topic list --command-config docker/secure/keys/admin.properties
 #
-# See docker/compose.yaml for what both have in common. Here clients of this machine connect to localhost:29092,
+# See compose.yaml in the root directory for what both have in common. Here clients of this machine connect to localhost:29092,
 # localhost:29093 and localhost:29094, and the HTTPS ports are 29680, 29681 and 29682.
 
 x-broker: &broker
@@ -41,7 +41,7 @@ services:
       OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-1:9092,HOST://localhost:29092
       OTTLA_PEER_ADVERTISED: broker-1:9093
     ports:
-      - "29092:29092"
+      - "127.0.0.1:29092:29092"
       - "127.0.0.1:29680:9680"
     volumes:
       - data-1:/data
@@ -57,7 +57,7 @@ services:
       OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-2:9092,HOST://localhost:29093
       OTTLA_PEER_ADVERTISED: broker-2:9093
     ports:
-      - "29093:29093"
+      - "127.0.0.1:29093:29093"
       - "127.0.0.1:29681:9680"
     volumes:
       - data-2:/data
@@ -75,7 +75,7 @@ services:
       OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-3:9092,HOST://localhost:29094
       OTTLA_PEER_ADVERTISED: broker-3:9093
     ports:
-      - "29094:29094"
+      - "127.0.0.1:29094:29094"
       - "127.0.0.1:29682:9680"
     volumes:
       - data-3:/data

@@ -28,6 +28,7 @@ OTTLA_FOUNDING_PASSWORD=$password
 END
 cat > admin.properties <<END
 bootstrap.servers=localhost:29092,localhost:29093,localhost:29094
+schema.registry.url=https://localhost:29680
 security.protocol=SASL_SSL
 ssl.truststore.type=PEM
 ssl.truststore.location=$PWD/authority.pem

@@ -6,6 +6,7 @@
 mod context;
 mod engine;
 mod program;
+mod source;
 
 use std::path::{Path, PathBuf};
 
@@ -20,6 +21,7 @@ use crate::shell::{self, CommandResult};
 const TEST_PROGRAM: &str = "long-tests";
 
 #[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct DockerArgs {
     /// Prove an unoptimised program, which is made sooner
     #[arg(long)]
@@ -28,6 +30,9 @@ pub(crate) struct DockerArgs {
     /// directory, as CI does
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["quick", "image_only"])]
     built: Option<PathBuf>,
+    /// Build the files of the image with the commands of the Dockerfile, on a copy of its context
+    #[arg(long, conflicts_with_all = ["quick", "image_only"])]
+    from_source: bool,
     /// Where there is no Docker engine and none can be started, say why and end well
     #[arg(long)]
     if_possible: bool,
@@ -62,10 +67,12 @@ pub(crate) fn run(arguments: &DockerArgs) -> CommandResult {
         }
         engine => engine?,
     };
-    let program = built("ottla").map_or_else(|| build_static(profile), Ok)?;
-    let mut prove = engine.test_command(&test_program);
-    prove.arg("prove").arg(context::prepare(&program)?);
-    shell::run(&mut prove)
+    let context = if arguments.from_source {
+        source::build()?
+    } else {
+        context::prepare(&built("ottla").map_or_else(|| build_static(profile), Ok)?)?
+    };
+    shell::run(engine.test_command(&test_program).arg("prove").arg(context))
 }
 
 /// Writes both images of the program to files in the directory.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ottla_tests::compat::Toolchain;
+use ottla_tests::compat::{Toolchain, node_script};
 use ottla_tests::{Tool, ToolOutput};
 
 /// The first consumer group creates a topic with fifty partitions on three brokers, in CI with an
@@ -21,7 +21,7 @@ impl Clients {
     pub(crate) fn find(ottla: PathBuf) -> Result<Clients, String> {
         let missing = Toolchain::find().err();
         if let Some(reason) = &missing {
-            if std::env::var("CI").is_ok_and(|ci| ci == "true") {
+            if is_in_ci() {
                 return Err(reason.clone());
             }
             println!("running without Kafka's tools: {reason}");
@@ -36,6 +36,24 @@ impl Clients {
     /// The program in the image, run outside of it.
     pub(crate) fn ottla(&self, arguments: &[&str]) -> Tool {
         Tool::program(&self.ottla).args(arguments)
+    }
+
+    /// Plays a scenario of `compose.js` in a browser. Without one, it fails with `CI=true`.
+    pub(crate) fn browse(&self, scenario: &str, bootstrap: &str, http: &str) {
+        match node_script("tests/product/console/browser/compose.js") {
+            Ok(node) => {
+                let script = Tool::from(node)
+                    .arg(&self.ottla)
+                    .args([bootstrap, &format!("http://{http}")]);
+                let played = script
+                    .env("OTTLA_SCENARIO", scenario)
+                    .within(TOOL_MAX)
+                    .succeed();
+                print!("browser: {}", played.expect_text("ok: ").stdout);
+            }
+            Err(reason) if is_in_ci() => panic!("{reason}"),
+            Err(reason) => println!("running without a browser: {reason}"),
+        }
     }
 
     /// Produces lines with the program.
@@ -72,6 +90,10 @@ impl Clients {
             .succeed();
         assert_same_lines(&consumed, lines);
     }
+}
+
+fn is_in_ci() -> bool {
+    std::env::var("CI").is_ok_and(|ci| ci == "true")
 }
 
 pub(crate) fn kafka(class: &str, bootstrap: &str) -> Tool {

@@ -1,4 +1,4 @@
-//! docker/compose.yaml: three brokers, which clients outside and inside the containers reach by the
+//! compose.yaml: three brokers, which clients outside and inside the containers reach by the
 //! advertised names, and which keep working without one of them.
 
 use std::time::Duration;
@@ -22,7 +22,7 @@ const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
 
 pub(crate) fn test_cluster(image: &TestImage<'_>, compose: &Compose<'_>, clients: &Clients) {
     println!("cluster: by compose {}", compose.version);
-    let file = folders::workspace().join("docker").join("compose.yaml");
+    let file = folders::workspace().join("compose.yaml");
     let project = compose.up(image, file);
     let brokers = SERVICES.map(|service| project.container(service));
     brokers.iter().for_each(Container::wait_until_ready);
@@ -31,6 +31,13 @@ pub(crate) fn test_cluster(image: &TestImage<'_>, compose: &Compose<'_>, clients
     }
     println!("cluster: three brokers are healthy");
 
+    for broker in &brokers {
+        let ports = broker
+            .inspect("{{range .HostConfig.PortBindings}}{{range .}}{{.HostIp}} {{end}}{{end}}");
+        assert_eq!(ports.trim(), "127.0.0.1 127.0.0.1");
+    }
+    use_schemas(clients);
+    clients.browse("a newcomer", OUTSIDE[0], METRICS[0]);
     create_topic(clients);
     wait_until_in_sync(clients, OUTSIDE[0]);
     let mut lines = produce_and_consume_everywhere(&brokers, clients);
@@ -45,6 +52,11 @@ pub(crate) fn test_cluster(image: &TestImage<'_>, compose: &Compose<'_>, clients
     lines.push("without one");
     clients.expect_lines(OUTSIDE[0], TOPIC, &lines);
     clients.expect_lines(OUTSIDE[2], TOPIC, &lines);
+    let health = clients
+        .ottla(&["cluster", "health", "--timeout", "3s", "-b", ALL])
+        .fail();
+    println!("cluster: {}", health.expect_text("broker 2 ").lines()[0]);
+    clients.browse("the killed broker", OUTSIDE[0], METRICS[0]);
     println!("cluster: keeps working when a broker is killed");
 
     brokers[1].docker_command("start");
@@ -52,6 +64,31 @@ pub(crate) fn test_cluster(image: &TestImage<'_>, compose: &Compose<'_>, clients
     wait_until_in_sync(clients, OUTSIDE[1]);
     clients.expect_lines(OUTSIDE[1], TOPIC, &lines);
     println!("cluster: the killed broker is back");
+}
+
+/// The commands find the registry by themselves.
+fn use_schemas(clients: &Clients) {
+    let ottla = |line: &str| {
+        clients
+            .ottla(&Vec::from_iter(line.split(' ')))
+            .args(["-b", OUTSIDE[0]])
+    };
+    let directory = tempfile::tempdir().expect("there is room for a directory");
+    let schema = directory.path().join("name.avsc");
+    let text =
+        r#"{"type": "record", "name": "Name", "fields": [{"name": "first", "type": "string"}]}"#;
+    std::fs::write(&schema, text).expect("the file can be written");
+    ottla("topic create names").succeed();
+    ottla("schema register names-value").arg(schema).succeed();
+    ottla(r#"produce names --encode --value {"first":"Ann"}"#).succeed();
+    let read = ottla("consume names --from earliest --exit-at-end --decode").succeed();
+    read.expect_lines(&[r#"{"first":"Ann"}"#]);
+    let backup = ottla("backup --json")
+        .arg(directory.path().join("backup"))
+        .succeed();
+    let backup: Value = serde_json::from_str(&backup.stdout).expect("it is JSON");
+    assert!(!backup["schemas"].is_null(), "{backup}");
+    println!("cluster: ottla writes and reads an Avro record, and backs up its schema");
 }
 
 fn create_topic(clients: &Clients) {

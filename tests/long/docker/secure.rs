@@ -36,6 +36,7 @@ pub(crate) fn test_secured_cluster(
         tool.arg(&administrator)
     };
     ottla(&["topic", "create", TOPIC]).succeed();
+    ottla(&["schema", "list"]).succeed();
     ottla(&["produce", TOPIC]).stdin("one\n").succeed();
     ottla(&["consume", TOPIC, "--from", "earliest", "--exit-at-end"])
         .succeed()

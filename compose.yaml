@@ -1,13 +1,15 @@
-# A cluster of three brokers for clients on this machine, at localhost:19092, localhost:19093 and localhost:19094:
+# A cluster of three brokers that only this machine can reach. Start it with:
 #
-#   docker compose --file docker/compose.yaml up --detach
+#   docker compose up --detach
 #
-# docker-compose 1.29 reads it as well, hence no `name` here (it is in .env). The image is made from source where there
-# is none; Docker before 23 needs DOCKER_BUILDKIT=1 in the environment for that.
+# Clients connect to localhost:19092, localhost:19093 and localhost:19094. The console and the schema registry are at
+# http://localhost:19680, and on the ports 19681 and 19682.
 #
-# A broker has two listeners for clients, because each is told where to go on in words that hold where it is: INSIDE
-# for other containers of this network (broker-1:9092), HOST for this machine (localhost:19092). Brokers meet on 9093.
-# The schema registry and metrics are on 19680, 19681 and 19682, for this machine only.
+# The first start builds the image from the source. Docker before 23 needs DOCKER_BUILDKIT=1 in the environment for that. The
+# project's name is in .env, because docker-compose 1.29 does not accept it here.
+#
+# A broker tells its clients where to connect, so it has two listeners: INSIDE for other containers of this network
+# (broker-1:9092), and HOST for this machine. For the same reason, its HTTP port also has the number that is published.
 
 x-broker: &broker
   image: ${OTTLA_IMAGE:-ottla}
@@ -27,18 +29,19 @@ services:
   broker-1:
     <<: *broker
     build:
-      context: ..
+      context: .
       dockerfile: docker/Dockerfile
       target: ottla
     environment:
       <<: *environment
       OTTLA_NODE_ID: "1"
       OTTLA_LISTENERS: INSIDE://:9092,HOST://:19092
-      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-1:9092,HOST://localhost:19092
+      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-1:9092,HOST://127.0.0.1:19092
       OTTLA_PEER_ADVERTISED: broker-1:9093
+      OTTLA_HTTP_ADDRESS: ":9680,:19680"
     ports:
-      - "19092:19092"
-      - "127.0.0.1:19680:9680"
+      - "127.0.0.1:19092:19092"
+      - "127.0.0.1:19680:19680"
     volumes:
       - data-1:/data
 
@@ -48,11 +51,12 @@ services:
       <<: *environment
       OTTLA_NODE_ID: "2"
       OTTLA_LISTENERS: INSIDE://:9092,HOST://:19093
-      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-2:9092,HOST://localhost:19093
+      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-2:9092,HOST://127.0.0.1:19093
       OTTLA_PEER_ADVERTISED: broker-2:9093
+      OTTLA_HTTP_ADDRESS: ":9680,:19681"
     ports:
-      - "19093:19093"
-      - "127.0.0.1:19681:9680"
+      - "127.0.0.1:19093:19093"
+      - "127.0.0.1:19681:19681"
     volumes:
       - data-2:/data
     # Nothing waits for anything; but the image is made for the first, and has to be there for the others.
@@ -65,11 +69,12 @@ services:
       <<: *environment
       OTTLA_NODE_ID: "3"
       OTTLA_LISTENERS: INSIDE://:9092,HOST://:19094
-      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-3:9092,HOST://localhost:19094
+      OTTLA_ADVERTISED_LISTENERS: INSIDE://broker-3:9092,HOST://127.0.0.1:19094
       OTTLA_PEER_ADVERTISED: broker-3:9093
+      OTTLA_HTTP_ADDRESS: ":9680,:19682"
     ports:
-      - "19094:19094"
-      - "127.0.0.1:19682:9680"
+      - "127.0.0.1:19094:19094"
+      - "127.0.0.1:19682:19682"
     volumes:
       - data-3:/data
     depends_on:
