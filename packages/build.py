@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Packs a static `ottla` program into a Python wheel and an npm package. `cargo xtask dist` runs this script.
+"""Packs static `ottla` programs into a Python wheel each, and one npm package. `cargo xtask dist` runs this script.
 
 Both formats are plain archives, so it needs only the standard library. The same input gives the same bytes.
 """
@@ -19,8 +19,8 @@ from pathlib import Path
 PACKAGES = Path(__file__).resolve().parent
 ROOT = PACKAGES.parent
 SUMMARY = "A real Kafka-compatible broker with a schema registry, for tests"
-# The machine codes of ELF files, with the names that Python and Node.js use for them.
-PROCESSORS = {62: ("x86_64", "x64"), 183: ("aarch64", "arm64")}
+# The machine codes of ELF files, with the names that Linux uses for them.
+PROCESSORS = {62: "x86_64", 183: "aarch64"}
 # A static program needs no C library, so it has the tags of both glibc and musl.
 PLATFORMS = ["manylinux_2_17", "manylinux2014", "musllinux_1_1"]
 # npm gives all files this time, which is in 1985.
@@ -74,7 +74,11 @@ def write_wheel(directory: Path, version: str, processor: str, program: bytes, l
     return path
 
 
-def write_npm_package(directory: Path, version: str, processor: str, program: bytes, licences: Files) -> Path:
+def write_npm_package(directory: Path, version: str, programs: Files, licences: Files) -> Path:
+    """It installs on any platform, so that it never breaks the `npm install` of a colleague.
+
+    It has all programs itself. npm would look up optional dependencies in its registry, where anybody can take a name.
+    """
     manifest = {
         "name": "ottla",
         "version": version,
@@ -85,12 +89,12 @@ def write_npm_package(directory: Path, version: str, processor: str, program: by
         "types": "index.d.ts",
         "bin": {"ottla": "bin/ottla"},
         "engines": {"node": ">=20"},
-        "os": ["linux"],
-        "cpu": [processor],
     }
-    files = {"package.json": (json.dumps(manifest, indent=2) + "\n").encode(), "bin/ottla": program, **licences}
+    files = {"package.json": (json.dumps(manifest, indent=2) + "\n").encode(), **licences}
+    files["bin/ottla"] = (PACKAGES / "node/ottla.sh").read_bytes()
+    files |= {f"bin/{processor}/ottla": program for processor, program in programs.items()}
     files |= {name: (PACKAGES / "node" / name).read_bytes() for name in ["cluster.js", "index.d.ts"]}
-    path = directory / f"ottla-{version}-npm-linux-{processor}.tgz"
+    path = directory / f"ottla-{version}-npm.tgz"
     with gzip.GzipFile(path, "wb", 6, mtime=0) as packed, tarfile.open(fileobj=packed, mode="w") as archive:
         for name, content in files.items():
             entry = tarfile.TarInfo(f"package/{name}")
@@ -101,18 +105,22 @@ def write_npm_package(directory: Path, version: str, processor: str, program: by
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path)
+    parser.add_argument("programs", type=Path, nargs="+", help="one for each processor")
     parser.add_argument("directory", type=Path, help="where the packages are written")
     parser.add_argument("--dependencies", type=Path, help="the file with the licences of the program's libraries")
     arguments = parser.parse_args()
-    program = arguments.program.read_bytes()
-    processors = PROCESSORS.get(int.from_bytes(program[18:20], "little"))
-    if not program.startswith(b"\x7fELF") or processors is None:
-        parser.error(f"{arguments.program} is not a program for Linux on x86_64 or aarch64")
+    programs: Files = {}
+    for path in arguments.programs:
+        program = path.read_bytes()
+        processor = PROCESSORS.get(int.from_bytes(program[18:20], "little"))
+        if not program.startswith(b"\x7fELF") or processor is None:
+            parser.error(f"{path} is not a program for Linux on x86_64 or aarch64")
+        programs[processor] = program
     version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     licences = {it.name: it.read_bytes() for it in [ROOT / "LICENSE", arguments.dependencies] if it}
-    print(write_wheel(arguments.directory, version, processors[0], program, licences))
-    print(write_npm_package(arguments.directory, version, processors[1], program, licences))
+    for processor, program in programs.items():
+        print(write_wheel(arguments.directory, version, processor, program, licences))
+    print(write_npm_package(arguments.directory, version, programs, licences))
 
 
 if __name__ == "__main__":

@@ -2,7 +2,8 @@
 "use strict";
 
 const { spawn } = require("node:child_process");
-const { readFileSync } = require("node:fs");
+const { existsSync } = require("node:fs");
+const { machine } = require("node:os");
 const path = require("node:path");
 const { createInterface } = require("node:readline");
 const { fileURLToPath } = require("node:url");
@@ -23,15 +24,14 @@ class OttlaError extends Error {
 
 /** @type {typeof import("./index").program} */
 function program() {
-  /** @type {{ os: string[], cpu: string[] }} */
-  const { os, cpu } = JSON.parse(readFileSync(path.join(__dirname, "package.json"), "utf8"));
-  if (!os.includes(process.platform) || !cpu.includes(process.arch)) {
+  const file = path.join(__dirname, "bin", machine(), "ottla");
+  if (process.platform !== "linux" || !existsSync(file)) {
     throw new OttlaError(
       `the installed ottla program cannot run on ${process.platform} with the processor ${process.arch}: ` +
-        "there is one package for Linux on x64, and one for Linux on arm64",
+        "the package can be built with programs for Linux on x64 and arm64",
     );
   }
-  return path.join(__dirname, "bin", "ottla");
+  return file;
 }
 
 /** @param {string | URL} file */

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `ottla-VERSION-ARCH-linux.tar.gz` | `bin`, `etc`, `lib`, `share`: to be unpacked over /usr/local or anywhere |
 //! | `ottla_VERSION_ARCH.deb` | the same for Debian and its derivatives, with a service |
-//! | `ottla-VERSION-py3-none-….whl`, `ottla-VERSION-npm-linux-ARCH.tgz` | the program for test suites in Python and Node.js |
+//! | `ottla-VERSION-py3-none-….whl`, `ottla-VERSION-npm.tgz` | the program for test suites in Python and Node.js |
 //! | `ottla-VERSION-image.tar.gz`, `ottla-VERSION-shell-image.tar.gz` | the images for this machine's architecture, for `docker load` |
 //! | `ottla-VERSION.tgz` | the Helm chart |
 //! | `DEPENDENCIES.txt` | the libraries in the program, with their licences |
@@ -73,11 +73,10 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
             Err(reason) => println!("There are no packages for aarch64, because {reason}"),
         }
     }
-    for (_, program) in &programs {
-        let mut pack = shell::command("python3");
-        pack.arg("packages/build.py").args([program, directory]);
-        shell::run(pack.arg("--dependencies").arg(licences))?;
-    }
+    let mut pack = shell::command("python3");
+    pack.arg("packages/build.py")
+        .args(programs.iter().map(|it| &it.1));
+    shell::run(pack.arg(directory).arg("--dependencies").arg(licences))?;
     if arguments.test_packages_only {
         return Ok(());
     }
@@ -112,6 +111,7 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
     if arguments.prove {
         install::test_installations(work, &built[0].archive, &built[0].debian)?;
         install::test_wheel(work, directory)?;
+        install::test_name_lookups(work)?;
         built[1..]
             .iter()
             .try_for_each(|it| install::test_emulated(work, &it.archive))?;

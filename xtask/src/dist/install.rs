@@ -73,6 +73,12 @@ pub(super) fn test_wheel(directory: &Path, dist: &Path) -> CommandResult {
     Ok(())
 }
 
+/// Runs the programs that were installed from the archive and from the wheel with other C libraries.
+pub(super) fn test_name_lookups(directory: &Path) -> CommandResult {
+    let programs = ["root-archive", "venv"].map(|it| directory.join(it).join("bin/ottla"));
+    shell::run(shell::command(shell::root().join("xtask/package/name-lookups.sh")).args(programs))
+}
+
 /// Runs the program for aarch64 in an emulator, as the broker and as its client.
 pub(super) fn test_emulated(directory: &Path, archive: &Path) -> CommandResult {
     const EMULATOR: &str = "qemu-aarch64-static";

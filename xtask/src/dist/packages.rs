@@ -17,6 +17,9 @@ const SETTINGS_HEAD: &str = "\
 log.dirs=/var/lib/ottla
 ";
 
+/// It has the paths of the Debian package.
+const UNIT: &str = "ottla.service";
+
 /// The package's maintainer scripts.
 const SCRIPTS: [&str; 2] = ["postinst", "prerm"];
 
@@ -68,7 +71,11 @@ fn fill(tree: &Path, sources: &PackageSources<'_>, program: &Path) -> CommandRes
     let read = |file: PathBuf| {
         fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))
     };
-    let unit = read(package_directory().join("ottla.service"))?;
+    // The archive is unpacked into /usr/local.
+    let unit = read(package_directory().join(UNIT))?;
+    let unit = unit
+        .replace("=/usr/bin/", "=/usr/local/bin/")
+        .replace(" /etc/", " /usr/local/etc/");
     let texts = [
         (
             "share/bash-completion/completions/ottla",
@@ -80,6 +87,10 @@ fn fill(tree: &Path, sources: &PackageSources<'_>, program: &Path) -> CommandRes
             completions("fish")?,
         ),
         ("lib/systemd/system/ottla.service", unit),
+        (
+            "lib/sysusers.d/ottla.conf",
+            read(package_directory().join("ottla.sysusers"))?,
+        ),
         ("etc/ottla/server.properties", settings),
         (
             "share/doc/ottla/README.md",
@@ -132,6 +143,12 @@ fn debian(directory: &Path, tree: &Path, architecture: &str) -> CommandResult<Pa
         ] {
             copy(&tree.join(from), &root.join(to))?;
         }
+        let unit = fs::read(package_directory().join(UNIT))?;
+        put(
+            &root.join("usr/lib/systemd/system").join(UNIT),
+            &unit,
+            0o644,
+        )?;
         let control = format!(
             "Package: ottla\nVersion: {VERSION}\nArchitecture: {architecture}\nSection: net\nPriority: optional\n\
              Maintainer: The Ottla project <ottla@localhost>\nDepends: passwd\n\
