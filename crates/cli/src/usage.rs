@@ -129,7 +129,7 @@ mod tests {
     fn usual_spellings_are_accepted_or_get_the_right_tip() {
         for line in [
             "topic create t --dry-run",
-            "topic create t --validate-only --replicas 3",
+            "topic create t --replicas 3",
             "group reset-offsets g --all-topics --to earliest --dry-run",
             "schema delete s --dry-run",
             "schema mode --json",

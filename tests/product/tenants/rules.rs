@@ -66,7 +66,7 @@ fn rules_of_the_cluster_are_tried_out_and_then_enforced() {
             "breaks the naming rule of the cluster",
         ),
         (
-            "topic create a.b.c --validate-only -p 5",
+            "topic create a.b.c --dry-run -p 5",
             "breaks the rule partitions<=4 of the cluster with partitions=5",
         ),
         (

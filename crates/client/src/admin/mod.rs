@@ -8,6 +8,7 @@
 //! - `records`: delete records;
 //! - `batches`: read and append single batches;
 //! - `configs`: read and change configs;
+//! - `config_effects`: the old and new values of a change, and the records that it would delete;
 //! - `cluster`: describe the cluster;
 //! - `log_dirs`: the log directories of its brokers;
 //! - `object_store`: pause, adopt and prune its object store, and restore topics from it;

@@ -15,7 +15,8 @@ use crate::wire::messages::MetadataRequest;
 const PATIENCE_MIN: Duration = Duration::from_secs(3);
 
 impl Client {
-    /// Connects for a person who has named one cluster. The client never sends a request to a broker of another one.
+    /// Connects, and checks that further connections lead to the same cluster. With brokers before Kafka 4.4, it notices another
+    /// cluster only in a Metadata response.
     ///
     /// If no broker can be reached at its advertised address, it also returns why. Requests that the bootstrap server can answer
     /// still work then, and the others fail without a retry.

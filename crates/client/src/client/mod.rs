@@ -2,6 +2,7 @@
 //!
 //! - `handle`: the client itself: choosing a broker and sending requests;
 //! - `metadata`: the cached cluster metadata and its refresh;
+//! - `advertised`: notices advertised addresses that cannot be reached, or lead to another cluster;
 //! - `by_leader`: requests about many partitions;
 //! - `retry`: retries;
 //! - `pool`: the connections.

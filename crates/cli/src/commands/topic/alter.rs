@@ -43,12 +43,12 @@ pub(crate) struct AlterTopicArgs {
     #[arg(short, long, visible_alias = "replicas", value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..), group = "change")]
     replication_factor: Option<u16>,
 
-    /// Only there to name the right command
+    /// Rejected, with a hint to use `ottla config alter`
     #[arg(short, long, hide = true, group = "change")]
     config: Vec<String>,
 
     /// Validate the request, or show the new replicas, without changing anything
-    #[arg(long = "dry-run", alias = "validate-only")]
+    #[arg(long = "dry-run")]
     validate_only: bool,
 
     /// Print one JSON object per topic
@@ -156,11 +156,11 @@ impl AlterTopicArgs {
                 .find(|it| it.name == "cleanup.policy");
             if policy
                 .and_then(|it| it.value.as_ref())
-                .is_some_and(|it| it.contains("compact"))
+                .is_none_or(|it| it.contains("compact"))
             {
                 message!(
-                    "topic {name} is compacted and has records: most keys move to another partition, and their old values stay \
-                     where they are"
+                    "topic {name} has records, and is compacted or its configs cannot be read: most keys move to another \
+                     partition, and compaction does not remove their old values"
                 );
                 compacted.push(name.as_str());
             } else {

@@ -47,7 +47,7 @@ pub(crate) struct CreateTopicArgs {
     if_not_exists: bool,
 
     /// Only check whether the topics could be created
-    #[arg(long = "dry-run", alias = "validate-only")]
+    #[arg(long = "dry-run")]
     validate_only: bool,
 
     /// Print one JSON object per topic
