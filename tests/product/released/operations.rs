@@ -21,9 +21,10 @@ pub(crate) fn collect(offers: &mut Features) {
     // Brokers 1 to 3 are the voters of the metadata quorum.
     let settings = BrokerSettings::quick().with("broker.session.timeout.ms", "3000");
     let mut cluster = ClusterProcesses::start(3, settings).expect("three brokers form a cluster");
-    for _ in 4..=5 {
-        cluster.add_broker().expect("another broker joins");
-    }
+    cluster.add_broker().expect("a fourth broker joins");
+    // With five brokers, the controller would make broker 4 a voter by itself.
+    voters(&cluster.brokers()[0], offers);
+    cluster.add_broker().expect("a fifth broker joins");
     changes(&cluster.brokers()[0], offers);
     failures(&mut cluster, offers);
 }
@@ -64,7 +65,7 @@ fn hanging_transaction(offers: &mut Features) {
     });
 }
 
-fn changes(broker: &BrokerProcess, offers: &mut Features) {
+fn voters(broker: &BrokerProcess, offers: &mut Features) {
     for name in ["cluster add-voter", "cluster remove-voter"] {
         for options in ["4 --dry-run", "4"] {
             // A change is rejected until the previous one is complete.
@@ -73,6 +74,9 @@ fn changes(broker: &BrokerProcess, offers: &mut Features) {
             });
         }
     }
+}
+
+fn changes(broker: &BrokerProcess, offers: &mut Features) {
     run(broker, "topic create leaving --replica-assignment 5").succeed();
     let decommission = run(broker, "cluster decommission 5 --yes");
     fields("cluster decommission", decommission, offers);
