@@ -125,7 +125,8 @@ impl RaftGroups {
             group_id: group_of(me, spec.group_id),
         };
         let name = identity.directory_name(&spec.topic);
-        let dir = self.locate(&name, identity).await?;
+        let is_copy = spec.start == ReplicaStart::Added;
+        let dir = self.locate(&name, identity, is_copy).await?;
         let (log, recovered) = self.open_log(&dir, &name, identity, &spec).await?;
         log_recovery(&name, &recovered);
         let fresh = log.state().last.is_none() && log.read_vote().is_none();
@@ -243,12 +244,17 @@ impl RaftGroups {
     }
 
     /// The directory for a log. The metadata's and those of witnesses are in the first, and are lost only with it.
-    async fn locate(&self, name: &str, identity: PartitionIdentity) -> io::Result<LogDir> {
+    async fn locate(
+        &self,
+        name: &str,
+        identity: PartitionIdentity,
+        is_copy: bool,
+    ) -> io::Result<LogDir> {
         if self.dirs.len() == 1 || identity.group_id == 0 || identity.is_witness() {
             return Ok(self.dirs.first().clone());
         }
         let (dirs, name) = (self.dirs.clone(), name.to_owned());
-        blocking(move || dirs.locate(&name, identity)).await?
+        blocking(move || dirs.locate(&name, identity, is_copy)).await?
     }
 
     /// Opens a log, after repairing what is corrupt in it.

@@ -12,8 +12,8 @@ use ottla_protocol::records::CheckedBatch;
 use ottla_protocol::types::NodeId;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{
-    AppendCondition, EpochEnd, Log, LogConfig, LogState, MirrorChange, NoRoom, RaftOnly, ReadError,
-    ReadSlices, RemoteChange,
+    AppendCondition, EpochEnd, Log, LogConfig, LogIndex, LogState, MirrorChange, NoRoom, RaftOnly,
+    ReadError, ReadSlices, RemoteChange,
 };
 use tokio::task::coop::unconstrained;
 
@@ -154,6 +154,13 @@ impl Partition {
             .filter(|(node, _)| !node.is_witness())
             .filter_map(|(node, next_index)| Some((node, end(next_index)?)))
             .collect()
+    }
+
+    /// The index after the last entry that a follower has, as this leader knows it.
+    pub fn follower_next_index(&self, follower: NodeId) -> LogIndex {
+        let mut all = self.follower_next_indexes().into_iter();
+        all.find(|it| it.0 == follower)
+            .map_or(LogIndex::ZERO, |it| it.1)
     }
 
     /// The voters of the partition's group; none before the group is bootstrapped.
@@ -520,6 +527,7 @@ impl Partition {
             .purge_log(last.index.0)
             .await
             .map_err(|_| RetentionError::Stopped)?;
+        self.state.purge.raise(last.index);
         Ok(true)
     }
 

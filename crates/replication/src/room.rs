@@ -7,6 +7,9 @@
 //! A new leader cannot commit its first entry if its majority includes a follower that has no space to catch up. It has
 //! every committed record, so it serves reads of those that it knows to be committed. See [`Partition::can_serve_reads`].
 //!
+//! A new replica stops copying earlier, so that it leaves space to the producers of other partitions. After a rejection,
+//! its leader asks it for room before it sends records again.
+//!
 //! A replica on a full disk does not wait for the frame that raises its log start, because that frame can be behind
 //! records for which it has no space. See [`Partition::free_space`].
 
@@ -128,7 +131,15 @@ impl Partition {
         let Some(last) = entries.iter().rfind(is_records) else {
             return true;
         };
-        self.log().check_room_to_follow().is_ok() || has_entry(self.log(), last.id())
+        self.log().check_room_to_follow().is_ok() && !self.is_copy_paused()
+            || has_entry(self.log(), last.id())
+    }
+
+    /// Whether this is a new replica that waits for space on its disk.
+    pub(crate) fn is_copy_paused(&self) -> bool {
+        let catch_up = &self.state.catch_up;
+        // One that has lost entries is a voter already, and the group may need it.
+        catch_up.is_pending() && catch_up.may_vote() && !self.log().has_room_to_copy()
     }
 
     /// Raises the log start of this replica alone: as far as retention requires at `now_ms`, and to `leader_start`, the

@@ -4,6 +4,9 @@
 //! settings name the replicas that are throttled on either side. In-sync replicas are never throttled. It
 //! is always the leader that waits, before it sends, because requests in flight count against the limit
 //! that all groups share for that broker.
+//!
+//! The request for a follower's quota has the number of bytes. Without a body, it asks whether a new replica has
+//! [room](crate::room) to copy. Both are answered with the time to wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,16 +107,24 @@ impl ReplicationQuotas {
             .follower_quota
             .lock()
             .try_pass(bytes, self.clock.monotonic());
-        let wait = passed.err().unwrap_or_default().min(WAIT_MAX);
-        // Rounded up: a leader that comes too early has to ask again.
-        let wait_ms = u32::try_from(wait.as_micros().div_ceil(1000)).unwrap_or(u32::MAX);
-        Some(Bytes::copy_from_slice(&wait_ms.to_be_bytes()))
+        Some(encode_wait(passed.err().unwrap_or_default().min(WAIT_MAX)))
     }
 
     fn is_in_sync(&self, group: u64, node: NodeId) -> bool {
         let leader = self.leaders.get(group);
         leader.is_none_or(|leader| leader.in_sync.contains(&node))
     }
+}
+
+fn encode_wait(wait: Duration) -> Bytes {
+    // Rounded up: a leader that comes too early has to ask again.
+    let wait_ms = u32::try_from(wait.as_micros().div_ceil(1000)).unwrap_or(u32::MAX);
+    Bytes::copy_from_slice(&wait_ms.to_be_bytes())
+}
+
+/// The response to a leader that asks whether a new replica has room.
+pub(crate) fn room_response(is_paused: bool) -> Bytes {
+    encode_wait(if is_paused { WAIT_MAX } else { Duration::ZERO })
 }
 
 /// Throttles what a group's leader on this broker sends.
@@ -132,6 +143,13 @@ impl ReplicationThrottle {
             sleep(wait).await;
         }
         while let Err(wait) = self.request_follower_quota(link, follower, bytes).await {
+            sleep(wait).await;
+        }
+    }
+
+    /// Waits until a new replica has room for more records.
+    pub(crate) async fn wait_for_room(&self, link: &PeerConnection) {
+        while let Err(wait) = self.ask(link, Vec::new()).await {
             sleep(wait).await;
         }
     }
@@ -156,8 +174,6 @@ impl ReplicationThrottle {
         passed.map_err(|wait| wait.min(WAIT_MAX))
     }
 
-    /// If the follower does not answer, the leader does not wait: sending would fail too, or the follower
-    /// has no quotas.
     async fn request_follower_quota(
         &self,
         link: &PeerConnection,
@@ -169,6 +185,12 @@ impl ReplicationThrottle {
             return Ok(());
         }
         let body = vec![Bytes::copy_from_slice(&bytes.to_be_bytes())];
+        self.ask(link, body).await
+    }
+
+    /// If the follower does not answer, the leader does not wait: sending would fail too, or the follower
+    /// does not know the request.
+    async fn ask(&self, link: &PeerConnection, body: Vec<Bytes>) -> Result<(), Duration> {
         let asked = link.request(PeerRequestKind::Quota, self.group, body).await;
         match asked.ok().and_then(|mut answer| answer.try_get_u32().ok()) {
             None | Some(0) => Ok(()),

@@ -147,7 +147,7 @@ impl Foundations {
         };
         let (directories, name) = (self.directories.clone(), identity.directory_name(&id.topic));
         let place = blocking(move || {
-            let directory = directories.locate(&name, identity)?;
+            let directory = directories.locate(&name, identity, false)?;
             io::Result::Ok((!directory.knows(&name, identity)?).then_some((directory, name)))
         });
         let Some((directory, name)) = place.await?? else {

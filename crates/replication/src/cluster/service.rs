@@ -19,7 +19,7 @@ use crate::transport::{
     PeerStream, RemoteBroker, ResponseFuture,
 };
 use crate::witness::replica_group;
-use crate::{direct, raft_rpc};
+use crate::{direct, raft_rpc, throttle};
 
 impl PeerRequestHandler for Cluster {
     fn active_bytes_max(&self) -> usize {
@@ -42,6 +42,12 @@ impl PeerRequestHandler for Cluster {
                 }
             }
             PeerRequestKind::StartTransfer => self.handle_transfer_request(call),
+            PeerRequestKind::Quota if call.body.is_empty() => {
+                let partition = self.registry.partition(call.group);
+                let asked = partition.filter(|_| !self.has_unusable_disk(call.group));
+                let is_paused = asked.is_some_and(|it| it.is_copy_paused());
+                ready(Ok(throttle::room_response(is_paused)))
+            }
             PeerRequestKind::Quota => {
                 let answer = self.throttles.handle_request(&call.body);
                 ready(answer.ok_or(PeerError::Malformed))

@@ -32,7 +32,7 @@ use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::gaps::end_of;
 use crate::lease::LeaseTracker;
 use crate::peer_delays::PeerDelays;
-use crate::replica::ReplicaState;
+use crate::replica::{PurgeRequest, ReplicaState};
 use crate::room::FullMembers;
 use crate::throttle::ReplicationThrottle;
 use crate::transport::{
@@ -52,6 +52,10 @@ const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 
+#[derive(Debug, thiserror::Error)]
+#[error("the follower is behind the log start")]
+struct BehindLogStart;
+
 /// The client for one member of one group. The factory is an instance without a target.
 #[derive(Clone)]
 pub(crate) struct RaftPeerClient {
@@ -63,6 +67,7 @@ pub(crate) struct RaftPeerClient {
     clock: Arc<dyn Clock>,
     state: Weak<ReplicaState>,
     full_members: Arc<FullMembers>,
+    purge: Arc<PurgeRequest>,
     retries: RetryDelays,
     delays: Arc<PeerDelays>,
     target: NodeId,
@@ -91,6 +96,7 @@ impl RaftPeerClient {
             clock: Arc::clone(&state.clock),
             state: Arc::downgrade(state),
             full_members: Arc::clone(&state.full_members),
+            purge: Arc::clone(&state.purge),
             retries,
             delays: Arc::clone(&state.delays),
             target: NodeId::NONE,
@@ -173,7 +179,7 @@ impl RaftPeerClient {
         if matches!(permit, Some(None)) {
             return Ok(Ok(matching));
         }
-        let (sent, response) = self.send_append(link, heartbeat).await?;
+        let (sent, response) = self.send_append(link, heartbeat, false).await?;
         let outcome = async move {
             let result = sent.wait_for_response(response).await;
             detached.record(incarnation, matches!(result, Ok(Ok(_))));
@@ -218,11 +224,13 @@ impl RaftPeerClient {
         Ok(())
     }
 
-    /// Sends an append request as soon as it may be sent. Does not wait for the response.
+    /// Sends an append request as soon as it may be sent. Does not wait for the response. Fails if its entries
+    /// [hold up a purge](crate::replica::PurgeRequest). `is_first` is set for the first request of a stream.
     async fn send_append(
         &self,
         link: &PeerConnection,
         mut request: AppendEntriesRequest<TypeConfig>,
+        is_first: bool,
     ) -> Rpc<(InFlightAppend, PeerResponseFuture)> {
         self.prepare_for_witness(&mut request).await?;
         let replicas = &*self.retries.replica_count;
@@ -233,14 +241,35 @@ impl RaftPeerClient {
             tokio::time::sleep(pause).await;
         }
         let sent = self.track_append(&request);
-        let is_empty = request.entries.is_empty();
+        let indexes = request.entries.first().zip(request.entries.last());
+        let indexes = indexes.map(|(first, last)| (first.id().index, last.id().index));
         let body = wire::encode_append_request(request);
-        if let Some(throttle) = self.throttle.as_ref().filter(|_| !is_empty) {
+        if let Some((throttle, (first, last))) = self.throttle.as_ref().zip(indexes) {
             let bytes = body.iter().map(|part| part.len() as u64).sum();
-            throttle.wait_for_quota(link, self.target, bytes).await;
+            let waiting = async {
+                if is_first && self.is_for_learner() {
+                    throttle.wait_for_room(link).await;
+                }
+                throttle.wait_for_quota(link, self.target, bytes).await;
+            };
+            // A request that need not wait, and that reaches the entries which are kept, lets the purge take place by itself.
+            let is_purged = self.purge.includes(last)
+                || tokio::select! {
+                    biased;
+                    () = waiting => false,
+                    () = self.purge.wait_for(first) => true,
+                };
+            if is_purged {
+                return Err(unreachable(&BehindLogStart));
+            }
         }
         let response = link.send(PeerRequestKind::Append, self.group, body).await;
         Ok((sent, response.map_err(|error| unreachable(&error))?))
+    }
+
+    fn is_for_learner(&self) -> bool {
+        let state = self.state.upgrade();
+        state.is_some_and(|it| !it.membership.voters().contains(&self.target))
     }
 
     /// Sends a vote request to a voter, whatever log directory it has now.
@@ -426,7 +455,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         if let Some(detached) = self.detached.clone() {
             return self.send_heartbeat(&link, detached, request).await;
         }
-        let (sent, response) = self.send_append(&link, request).await?;
+        let (sent, response) = self.send_append(&link, request, false).await?;
         sent.wait_for_response(response).await
     }
 
@@ -454,9 +483,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         }
         let (link, network) = (self.link(self.channel), &*self);
         let input = input.map(|it| network.without_known_entries(it));
-        let sent = delay_commits(shorten_requests(input)).then(move |request| {
+        let requests = delay_commits(shorten_requests(input)).enumerate();
+        let sent = requests.then(move |(number, request)| {
             let link = link.clone();
-            async move { network.send_append(&*link?, request).await }
+            async move { network.send_append(&*link?, request, number == 0).await }
         });
         let responses = sent
             .map(|sent| async {

@@ -10,6 +10,7 @@
 //! - [`append_order`]: the order in which the requests of leaders reach openraft;
 //! - [`commit_tracker`]: the high watermark, and the appends that wait for it;
 //! - [`compacted_offset`]: up to where all replicas are compacted;
+//! - [`purge_request`]: up to where the log is to be purged;
 //! - [`log_failures`]: what to do while the log's disk is full or has lost data.
 //!
 //! Lock order: the lock of the vote promise comes first. No other part holds its lock while it calls another one.
@@ -23,9 +24,11 @@ mod group_membership;
 mod leadership_state;
 mod log_failures;
 mod observers;
+mod purge_request;
 mod state;
 
 pub(crate) use append_order::FirstInOrder;
 pub(crate) use catch_up::record_caught_up;
 pub(crate) use log_failures::is_retriable;
+pub(crate) use purge_request::PurgeRequest;
 pub(crate) use state::ReplicaState;

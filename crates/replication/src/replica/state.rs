@@ -18,6 +18,7 @@ use super::group_membership::GroupMembership;
 use super::leadership_state::LeadershipState;
 use super::log_failures::LogFailures;
 use super::observers::ReplicaObservers;
+use super::purge_request::PurgeRequest;
 use crate::backup_marks::BackupMarks;
 use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
@@ -61,6 +62,7 @@ pub(crate) struct ReplicaState {
     /// locked while it is held.
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
     pub(crate) full_members: Arc<FullMembers>,
+    pub(crate) purge: Arc<PurgeRequest>,
     pub(crate) witness_gate: WitnessGate,
     pub(crate) traffic: Arc<PartitionTraffic>,
     /// Whether consumers see the partition as empty, because its topic is growing.
@@ -112,6 +114,7 @@ impl ReplicaState {
             delays,
             throttle: Arc::default(),
             full_members: Arc::default(),
+            purge: Arc::default(),
             witness_gate: WitnessGate::default(),
             traffic: Arc::default(),
             is_held: AtomicBool::new(false),

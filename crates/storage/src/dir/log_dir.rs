@@ -224,7 +224,16 @@ impl LogDir {
         })
     }
 
-    /// The same as of the last [`LogDir::maintain`]; does not block.
+    /// The space that copies may take. See [`VolumeSpace::room_bytes`]. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn room_to_copy(&self) -> io::Result<i64> {
+        self.shared.check()?;
+        self.shared.room_to_copy()
+    }
+
+    /// [`LogDir::volume`] as of the last [`LogDir::maintain`]; does not block.
     pub fn last_volume(&self) -> Option<VolumeSpace> {
         self.shared.volume.lock().filter(|_| !self.has_failed())
     }

@@ -4,6 +4,7 @@
 //! A further directory may fail, or be offline from the start. Invariant: no log is created while a failed directory may
 //! hold it, because the replica would have forgotten its votes and the records that it has acknowledged.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Deref;
@@ -266,11 +267,17 @@ impl LogDirSet {
             .position(|it| Arc::ptr_eq(&it.shared, &dir.shared))
     }
 
-    /// The directory that has this log, or is to get it: the one with the fewest. Blocks.
+    /// The directory that has this log, or is to get it: the one with the most room if the log is a copy of a replica, and
+    /// otherwise the one with the fewest logs. Blocks.
     ///
     /// # Errors
     /// A disk fails, two directories have the log, or a failed one may have it.
-    pub fn locate(&self, name: &str, identity: PartitionIdentity) -> io::Result<LogDir> {
+    pub fn locate(
+        &self,
+        name: &str,
+        identity: PartitionIdentity,
+        is_copy: bool,
+    ) -> io::Result<LogDir> {
         // A stalled directory is left alone unless it may have the log, so that it does not hold up other logs.
         let is_searched =
             |dir: &&LogDir| !dir.condition().is_stalled() || dir.may_hold(name, identity);
@@ -308,10 +315,15 @@ impl LogDirSet {
             let logs = in_journal.max(dir.shared.logs.lock().len());
             let position = self.position_of(dir);
             let is_cordoned = position.is_some_and(|at| state.cordoned.contains(&at));
+            let volume = dir.last_volume();
+            let room = volume.map_or(0, |it| it.room_bytes(dir.reserve_bytes()));
             (
                 is_cordoned,
                 dir.condition().is_stalled(),
                 dir.is_full(),
+                room < 0,
+                // Directories with about the same room take turns.
+                Reverse(room.max(1).ilog2() * u32::from(is_copy)),
                 logs,
             )
         });

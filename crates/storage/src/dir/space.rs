@@ -5,6 +5,7 @@
 //!
 //! | write | stops when the free space is below |
 //! |---|---|
+//! | copies of replicas and of logs | the reserve and a [margin](VolumeSpace::room_bytes) for producers |
 //! | records from clients, and preallocation | the reserve |
 //! | records from a leader, which has accepted them already | half of the reserve |
 //! | records of internal topics, transaction markers, and new logs | an eighth of the reserve |
@@ -27,7 +28,7 @@ use ottla_platform::planted::PlantedBug;
 use super::folders::DirectoryKind;
 use super::journal::StateJournal;
 use super::trash::remove_directory;
-use super::{DELETED_FILE, DirShared};
+use super::{DELETED_FILE, DirShared, VolumeSpace};
 use crate::segment::{SegmentFileKind, parse_file_name};
 
 const SPARE_WHILE_RUNNING: &str = ".spare.run";
@@ -38,6 +39,10 @@ const SPARE_SIXTEENTHS: u64 = 3;
 const SPARE_INODES: u64 = RESERVE_INODES / 16 * SPARE_SIXTEENTHS;
 /// A directory is full when its file system has fewer free inodes than this.
 const RESERVE_INODES: u64 = 256;
+
+/// Copies leave producers this fraction of a volume, but at least one reserve, and at most so many.
+const MARGIN_DIVISOR: u64 = 20;
+const MARGIN_RESERVES_MAX: u64 = 16;
 
 /// A segment is not closed early before it has this size, or this much for each segment that its log has.
 const EARLY_SEGMENT_BYTES_MIN: u64 = 1 << 20;
@@ -104,7 +109,27 @@ impl FreeSpace {
     }
 }
 
+impl VolumeSpace {
+    /// The space that copies may take. It is negative if the volume is short of space: less than the margin is left above
+    /// the reserve.
+    pub fn room_bytes(self, reserve_bytes: u64) -> i64 {
+        let margin_max = reserve_bytes.saturating_mul(MARGIN_RESERVES_MAX);
+        let margin = (self.total_bytes / MARGIN_DIVISOR).clamp(reserve_bytes, margin_max);
+        let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
+        signed(self.usable_bytes) - signed(reserve_bytes.saturating_add(margin))
+    }
+}
+
 impl DirShared {
+    /// The space that copies may take now. See [`VolumeSpace::room_bytes`].
+    pub(crate) fn room_to_copy(&self) -> io::Result<i64> {
+        let volume = VolumeSpace {
+            total_bytes: self.disk.total_bytes(&self.path)?,
+            usable_bytes: self.check_space()?,
+        };
+        Ok(volume.room_bytes(self.reserve_bytes))
+    }
+
     /// Whether the directory accepts such a write, after all that waits to be written.
     pub(crate) fn has_room(&self, write: SpaceUse) -> bool {
         let fits = || {
@@ -198,9 +223,12 @@ impl DirShared {
     /// Frees what the directory holds without needing it if space is short, and replaces the spare files if it is not.
     /// Blocks.
     pub(super) fn maintain_space(&self) -> io::Result<()> {
-        if self.check_space()? < self.reserve_bytes || self.lacks_space() {
+        let is_full = self.check_space()? < self.reserve_bytes || self.lacks_space();
+        if is_full || self.room_to_copy()? < 0 {
             let all = self.trash.lock().take_due(i64::MAX);
             all.remove(&*self.disk)?;
+        }
+        if is_full {
             for log in self.open_logs() {
                 log.release_preallocation()?;
                 log.close_segment_to_compact();
@@ -358,6 +386,19 @@ mod tests {
         assert_eq!(free(900, Some(256)), (900, false));
         assert_eq!(free(900, Some(128)), (32, true));
         assert_eq!(free(10, Some(128)), (10, false));
+    }
+
+    #[test]
+    fn copies_leave_producers_a_margin_that_grows_with_the_volume() {
+        let room = |total, usable| {
+            let volume = VolumeSpace {
+                total_bytes: total * MIB,
+                usable_bytes: usable * MIB,
+            };
+            volume.room_bytes(64 * MIB) >> 20
+        };
+        assert_eq!([room(250, 200), room(250, 100)], [72, -28]);
+        assert_eq!([room(10_000, 1_000), room(1_000_000, 2_000)], [436, 912]);
     }
 
     #[test]

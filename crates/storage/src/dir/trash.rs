@@ -54,6 +54,14 @@ impl Trash {
             .retain(|deleted| deleted.path.parent() != Some(directory));
     }
 
+    /// Takes the entries of the files in a directory.
+    pub(crate) fn take_inside(&mut self, directory: &Path) -> Trash {
+        let is_inside = |deleted: &mut Deleted| deleted.path.parent() == Some(directory);
+        Trash {
+            waiting: self.waiting.extract_if(.., is_inside).collect(),
+        }
+    }
+
     /// Takes the entries that are due.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> Trash {
         let due = |deleted: &mut Deleted| deleted.due_ms <= now_ms;

@@ -72,7 +72,8 @@ impl LogCopy {
         else {
             return Ok(0);
         };
-        if !self.future.dir.shared.has_room(SpaceUse::Produced) {
+        let target = &self.future.dir.shared;
+        if !target.has_room(SpaceUse::Produced) || target.room_to_copy()? < 0 {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let from = match files.open(SegmentFileKind::Log) {

@@ -10,7 +10,10 @@ use super::handle::Log;
 use super::hold::HeldSize;
 use super::shared::LogInner;
 use crate::segment::{Segment, SegmentView};
-use crate::{REMOTE_SEGMENTS_MAX, RemoteList, Retention, TieringConfig};
+use crate::{LogIndex, REMOTE_SEGMENTS_MAX, RemoteList, Retention, TieringConfig};
+
+/// A producer's clock may be this far ahead without being reported.
+const CLOCK_DIFFERENCE_MS_MAX: i64 = 60_000;
 
 /// A local or remote segment.
 struct Extent<'a> {
@@ -58,6 +61,57 @@ impl Log {
         }
         let target = expired_end(&extents, limits, now_ms, deletable_end)?;
         Ok(target.filter(|target| *target > log_start))
+    }
+
+    /// The timestamp in the future that keeps the oldest segment, although it was closed longer ago than `retention.ms`.
+    /// Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn timestamp_delaying_retention(&self, now_ms: i64) -> io::Result<Option<i64>> {
+        let oldest = {
+            let inner = self.shared.inner.lock();
+            let Some(retention_ms) = inner.config.retention_ms else {
+                return Ok(None);
+            };
+            let oldest = &inner.segments[0];
+            let closed_ms = inner.segments.get(1).unwrap_or(oldest).header.created_ms;
+            if inner.config.retains_from_append || now_ms.saturating_sub(closed_ms) <= retention_ms
+            {
+                return Ok(None);
+            }
+            oldest.clone()
+        };
+        let newest_ms = oldest.max_timestamp()?.map(|it| it.0);
+        Ok(newest_ms.filter(|it| it.saturating_sub(now_ms) > CLOCK_DIFFERENCE_MS_MAX))
+    }
+
+    /// Removes the files of deleted segments without waiting for `file.delete.delay.ms`. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn remove_deleted_files(&self) -> io::Result<()> {
+        let dir = &self.shared.dir;
+        let files = dir.trash.lock().take_inside(&self.shared.directory);
+        files.remove(&*dir.disk)
+    }
+
+    /// When the local segment with this offset was created, by this broker's clock.
+    pub fn segment_created_ms(&self, offset: Offset) -> Option<i64> {
+        let inner = self.shared.inner.lock();
+        Some(inner.segment_of_offset(offset)?.header.created_ms)
+    }
+
+    /// The size of the local entries from this one on. The entries of a segment are taken to be equal in size.
+    pub fn size_from(&self, index: LogIndex) -> u64 {
+        let inner = self.shared.inner.lock();
+        let later = inner.segments.iter().rev();
+        let sizes = later.take_while(|it| it.next_index > index).map(|it| {
+            let all = it.next_index.0 - it.header.first_index.0;
+            let share = (it.next_index.0 - index.0).min(all) as f64 / all.max(1) as f64;
+            (f64::from(it.len) * share) as u64
+        });
+        sizes.sum()
     }
 
     /// The size of the segments that have records with these offsets.

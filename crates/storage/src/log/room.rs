@@ -61,6 +61,12 @@ impl Log {
         Ok(())
     }
 
+    /// Whether a new replica may copy more records without taking the space that producers need.
+    pub fn has_room_to_copy(&self) -> bool {
+        // A disk that fails is reported by the write.
+        self.may_use_reserve() || !self.shared.dir.room_to_copy().is_ok_and(|it| it < 0)
+    }
+
     /// Whether the log is one that the cluster needs in order to serve reads and to free space.
     pub fn may_use_reserve(&self) -> bool {
         self.identity().is_metadata() || self.shared.inner.lock().config.may_use_reserve

@@ -56,7 +56,7 @@ fn enrolled(harness: &StorageHarness, others: &[&str]) -> LogDirSet {
 
 fn open_in(set: &LogDirSet, n: u64) -> Log {
     let name = format!("topic-{n}");
-    let dir = set.locate(&name, identity(n)).unwrap();
+    let dir = set.locate(&name, identity(n), false).unwrap();
     let opened = Log::open(
         &dir,
         &name,
@@ -89,8 +89,11 @@ fn a_new_log_goes_to_the_directory_with_the_fewest_unless_that_is_cordoned() {
     let harness = StorageHarness::new(1);
     let set = enrolled(&harness, &["second", "third"]);
     let place = |n| {
-        set.position_of(&set.locate(&format!("topic-{n}"), identity(n)).unwrap())
-            .unwrap()
+        set.position_of(
+            &set.locate(&format!("topic-{n}"), identity(n), false)
+                .unwrap(),
+        )
+        .unwrap()
     };
     assert_eq!([0, 1, 2, 3].map(place), [0, 1, 2, 0]);
     set.set_cordoned([1].into());
@@ -104,7 +107,7 @@ fn a_log_in_two_directories_is_not_opened() {
         .disk
         .create_dir_all(Path::new("second/topic-0"))
         .unwrap();
-    let error = set.locate("topic-0", identity(0)).err().unwrap();
+    let error = set.locate("topic-0", identity(0), false).err().unwrap();
     assert!(
         error.to_string().contains("topic-0 exists in both ")
             && error.to_string().contains(" and second:"),
@@ -170,7 +173,7 @@ fn fail_directory_of(harness: &StorageHarness, log: &Log) {
 
 /// The position of the directory that a log is in or would get.
 fn place(set: &LogDirSet, n: u64) -> Option<usize> {
-    set.position_of(&set.locate(&format!("topic-{n}"), identity(n)).ok()?)
+    set.position_of(&set.locate(&format!("topic-{n}"), identity(n), false).ok()?)
 }
 
 #[test]
