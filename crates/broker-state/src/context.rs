@@ -32,7 +32,7 @@ use crate::links::LinkStatuses;
 use crate::loggers::Loggers;
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::MetadataHandle;
-use crate::partitions::{LogMover, ReplicaManager};
+use crate::partitions::{CopyMeter, LogMover, ReplicaManager};
 use crate::producer_ids::ProducerIds;
 use crate::purgatory::Purgatory;
 use crate::recovery::Recovery;
@@ -159,6 +159,8 @@ pub struct Statuses {
     pub links: LinkStatuses,
     /// The status of the topics that grow.
     pub growth: GrowthBoard,
+    /// The progress of the moves of the partitions that this broker leads.
+    pub copies: CopyMeter,
     /// The parts of the memory budget that are short.
     pub memory: Mutex<Vec<MemoryShortage>>,
 }

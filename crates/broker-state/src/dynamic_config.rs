@@ -1,8 +1,9 @@
 //! The dynamic configuration of this broker: its static configuration, overridden by what the cluster metadata has for
 //! this broker and for all brokers, and the resulting defaults for topics.
 //!
-//! Only the metadata runner updates it, before it publishes the metadata image that contains the change.
+//! The metadata runner updates it before it publishes the metadata image that contains the change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -10,6 +11,7 @@ use ottla_config::Config;
 use ottla_metadata::config::DynamicBrokerConfigs;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::CreationDefaults;
+use ottla_protocol::NodeId;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -98,14 +100,23 @@ impl DynamicConfig {
 
     /// Applies the broker configurations of a metadata image.
     pub(crate) fn apply(&self, image: &MetadataImage) {
-        let current = self.topic_defaults();
         let configs = DynamicBrokerConfigs::for_broker(image, self.static_config.node_id);
         self.broker_config
             .send_replace(Arc::new(self.static_config.with_dynamic_configs(configs)));
-        self.topic_defaults.store(Arc::new(CreationDefaults {
+        self.topic_defaults.rcu(|current| CreationDefaults {
             configs: current.configs.with_dynamic_configs(configs),
             groups: current.groups.with_dynamic_configs(configs),
-            ..CreationDefaults::clone(&current)
-        }));
+            ..CreationDefaults::clone(current)
+        });
+    }
+
+    /// Sets the brokers that new partitions avoid.
+    pub(crate) fn set_short_of_space(&self, brokers: &BTreeSet<NodeId>) {
+        if self.topic_defaults.load().short_of_space != *brokers {
+            self.topic_defaults.rcu(|current| CreationDefaults {
+                short_of_space: brokers.clone(),
+                ..CreationDefaults::clone(current)
+            });
+        }
     }
 }

@@ -164,6 +164,12 @@ impl TopicSettings {
         bytes(self.config.min_insync_replicas).min(replicas)
     }
 
+    pub(crate) fn retains_less_than(&self, other: &TopicSettings) -> bool {
+        let (own, other) = (&self.log_config, &other.log_config);
+        own.retention_ms.unwrap_or(i64::MAX) < other.retention_ms.unwrap_or(i64::MAX)
+            || own.retention_bytes.unwrap_or(u64::MAX) < other.retention_bytes.unwrap_or(u64::MAX)
+    }
+
     /// Whether DeleteRecords is allowed: not for topics that are only compacted.
     pub fn allows_deletion(&self) -> bool {
         self.config.cleanup.delete || !self.config.cleanup.compact

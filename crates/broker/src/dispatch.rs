@@ -54,6 +54,9 @@ impl Dispatch {
         let peer = request.peer;
         if let Response::Produce(response) = response {
             peer.failures.finish_produce(response);
+            let image = self.broker.metadata_cache.current();
+            self.observer
+                .log_rejected_batches(request, response, &image);
             return;
         }
         // The clients inside a broker would only come back.

@@ -8,7 +8,7 @@
 //! - [`audited_changes`] defines which requests the audit log records as changes.
 //! - [`features`] defines Kafka's feature levels.
 //! - [`log_maintenance`] runs periodic maintenance, such as retention and compaction.
-//! - `observer` logs slow requests and exports traces.
+//! - `observer` logs slow requests and rejected batches, and exports traces. `partition_traffic` reports the busiest partitions.
 //! - [`reference`] generates the reference pages of the manual.
 //!
 //! Sockets, the HTTP port and metrics are in `ottla-network`.
@@ -19,7 +19,9 @@ mod features;
 mod full_disk;
 pub mod handlers;
 pub mod log_maintenance;
+mod lowered_retention;
 mod memory_monitor;
 pub mod node;
 mod observer;
+mod partition_traffic;
 pub mod reference;

@@ -1,5 +1,5 @@
 //! Periodic maintenance of a broker: retention, compaction, cleaning up files, expiring producers, measuring the lag of
-//! consumer groups. It also applies changes of the dynamic configuration to the network layer and the log cleaner.
+//! consumer groups and the progress of moves. It also applies changes of the dynamic configuration to the network layer and the log cleaner.
 //!
 //! Nothing is decided here: planners determine what is due, and these tasks carry it out.
 
@@ -21,9 +21,11 @@ use ottla_replication::{Cleaner, CleanerConfig, Partition};
 use ottla_storage::LogDir;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
-use crate::{full_disk, memory_monitor};
+use crate::{full_disk, lowered_retention, memory_monitor};
+
+const COPY_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The running maintenance tasks.
 pub struct LogMaintenance {
@@ -45,6 +47,8 @@ impl LogMaintenance {
             tokio::spawn(settings),
             tokio::spawn(retention(Arc::downgrade(broker))),
             tokio::spawn(full_disk::free_space(Arc::downgrade(broker))),
+            tokio::spawn(lowered_retention::free_space(Arc::downgrade(broker))),
+            tokio::spawn(measure_copies(Arc::downgrade(broker))),
             tokio::spawn(memory_monitor::run(
                 Arc::downgrade(broker),
                 Arc::clone(network),
@@ -129,8 +133,23 @@ async fn retention(broker: Weak<BrokerContext>) {
                     apply_retention(&replica.partition, now_ms),
                 )
                 .await;
+                warn_of_future_timestamps(&replica.partition, now_ms).await;
             })
             .await;
+    }
+}
+
+async fn warn_of_future_timestamps(partition: &Partition, now_ms: i64) {
+    let log = partition.log().clone();
+    if partition.is_leader()
+        && let Ok(Ok(Some(timestamp))) =
+            blocking(move || log.timestamp_delaying_retention(now_ms)).await
+    {
+        tracing::warn!(
+            partition = %partition.log().name(), timestamp,
+            "Retention cannot delete the oldest segment, because it has a record with a timestamp in the future; correct \
+             the producer's clock, and set retention.bytes if you need the space now"
+        );
     }
 }
 
@@ -184,6 +203,20 @@ async fn measure_lags(meter: Arc<LagMeter>, clock: Arc<dyn Clock>, limits: LagLi
     loop {
         ticks.tick().await;
         meter.measure(clock.now_ms(), limits.listed_max).await;
+    }
+}
+
+async fn measure_copies(broker: Weak<BrokerContext>) {
+    loop {
+        sleep(COPY_SAMPLE_INTERVAL).await;
+        let Some(broker) = broker.upgrade() else {
+            return;
+        };
+        let (image, now) = (broker.metadata_cache.current(), broker.clock.monotonic());
+        broker
+            .statuses
+            .copies
+            .measure(&image, &broker.partitions, now);
     }
 }
 

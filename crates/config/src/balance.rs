@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ottla_metadata::config::LEAVING_BROKERS;
+use ottla_metadata::config::{LEAVING_BROKERS, MAINTENANCE_BROKERS};
 use ottla_protocol::types::NodeId;
 
 use super::error::InvalidValueReason;
@@ -22,6 +22,9 @@ pub struct BalanceSettings {
     pub moves_max: usize,
     pub moves_all_partitions: bool,
     pub leaving: BTreeSet<NodeId>,
+    pub maintenance: BTreeSet<NodeId>,
+    /// `None` if the replicas of a dead broker are never rebuilt.
+    pub rebuild_after: Option<Duration>,
 }
 
 pub(super) fn balance(settings: &MergedSettings) -> BalanceSettings {
@@ -33,22 +36,25 @@ pub(super) fn balance(settings: &MergedSettings) -> BalanceSettings {
             .unsigned_abs(),
         moves_max: size(settings.number("ottla.balance.moves.max")),
         moves_all_partitions: settings.boolean("ottla.balance.all.partitions"),
-        leaving: leaving(settings).unwrap_or_default(),
+        leaving: brokers(settings, LEAVING_BROKERS).unwrap_or_default(),
+        maintenance: brokers(settings, MAINTENANCE_BROKERS).unwrap_or_default(),
+        rebuild_after: u64::try_from(settings.number("ottla.balance.rebuild.after.ms"))
+            .ok()
+            .map(Duration::from_millis),
     }
 }
 
 pub(super) fn check(settings: &MergedSettings, report: &mut ConfigReport) {
-    if leaving(settings).is_none() {
-        settings.reject(
-            LEAVING_BROKERS,
-            InvalidValueReason::OutOfRange(BROKER_IDS_RULE),
-            report,
-        );
+    for name in [LEAVING_BROKERS, MAINTENANCE_BROKERS] {
+        if brokers(settings, name).is_none() {
+            let reason = InvalidValueReason::OutOfRange(BROKER_IDS_RULE);
+            settings.reject(name, reason, report);
+        }
     }
 }
 
-fn leaving(settings: &MergedSettings) -> Option<BTreeSet<NodeId>> {
-    broker_ids(&settings.items(LEAVING_BROKERS).join(","))
+fn brokers(settings: &MergedSettings, name: &'static str) -> Option<BTreeSet<NodeId>> {
+    broker_ids(&settings.items(name).join(","))
 }
 
 pub(super) fn broker_ids(text: &str) -> Option<BTreeSet<NodeId>> {

@@ -1,7 +1,9 @@
 //! Dynamic broker settings, which can be changed while the broker runs and take effect immediately. The defaults for
 //! topic settings are dynamic as well, but are handled by the metadata.
 
-use ottla_metadata::config::{BrokerSettingStatus, DynamicBrokerConfigs, LEAVING_BROKERS};
+use ottla_metadata::config::{
+    BrokerSettingStatus, DynamicBrokerConfigs, LEAVING_BROKERS, MAINTENANCE_BROKERS,
+};
 
 use super::dynamic_key_stores::key_store_setting;
 use super::kafka::{is_known_setting, unneeded_tuning_setting};
@@ -32,7 +34,9 @@ const DYNAMIC: &[&str] = &[
     "ottla.balance.enable",
     "ottla.balance.interval.ms",
     LEAVING_BROKERS,
+    MAINTENANCE_BROKERS,
     "ottla.balance.moves.max",
+    "ottla.balance.rebuild.after.ms",
     "ottla.capacity.consume.bytes.per.second",
     "ottla.capacity.produce.bytes.per.second",
     "ottla.topic.policy.bounds",
@@ -72,7 +76,7 @@ fn check(key: &SettingDefinition, text: &str) -> Result<(), String> {
         CLEANER_THREADS if value.to_string() == "0" => {
             Err("the value must be at least 1".to_owned())
         }
-        LEAVING_BROKERS if balance::broker_ids(text).is_none() => {
+        LEAVING_BROKERS | MAINTENANCE_BROKERS if balance::broker_ids(text).is_none() => {
             Err(format!("the value must be {}", balance::BROKER_IDS_RULE))
         }
         CONNECTION_OVERRIDES => {

@@ -16,6 +16,10 @@ const ENDPOINT: &str = "ottla.traces.endpoint";
 pub struct ObservabilitySettings {
     /// `ottla.metrics.topics.max`.
     pub listed_topics_max: usize,
+    /// `ottla.metrics.partitions.max`.
+    pub listed_partitions_max: usize,
+    /// `ottla.metrics.clients.max`.
+    pub listed_clients_max: usize,
     /// `ottla.metrics.kafka.names`.
     pub has_kafka_names: bool,
     /// `ottla.slow.request.ms`; `None` if no request is logged.
@@ -45,6 +49,8 @@ pub(super) fn observability(
         .filter(|it| !it.is_empty());
     ObservabilitySettings {
         listed_topics_max: size(settings.number("ottla.metrics.topics.max")),
+        listed_partitions_max: size(settings.number("ottla.metrics.partitions.max")),
+        listed_clients_max: size(settings.number("ottla.metrics.clients.max")),
         has_kafka_names: settings.boolean("ottla.metrics.kafka.names"),
         slow_request: Some(time(settings.number("ottla.slow.request.ms")))
             .filter(|it| !it.is_zero()),

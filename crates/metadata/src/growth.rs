@@ -3,15 +3,10 @@
 //!
 //! With a single broker, topics have one replica each. When brokers join, topics that were created
 //! without an explicit replication factor get more replicas, a limited number of partitions at a
-//! time. New replicas go to the brokers that host the fewest, preferring racks without a replica of
-//! the partition; the preferred leader changes where that spreads leadership.
+//! time. The [placement rule](crate::balance) chooses the brokers; the preferred leader changes where that spreads leadership.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
-
-use ottla_protocol::types::NodeId;
-
-use crate::image::{MetadataImage, PartitionRegistration, TopicImage};
+use crate::balance::{BalanceInput, ClusterModel};
+use crate::image::{MetadataImage, TopicImage};
 use crate::operations::TargetReplicas;
 
 /// The next reassignments. `factor` gives the target replication factor of a topic; at most
@@ -21,93 +16,51 @@ pub fn plan_growth(
     factor: impl Fn(&TopicImage) -> i16,
     at_once_max: usize,
 ) -> Vec<TargetReplicas> {
-    let active: Vec<NodeId> = image
+    let active = image
         .brokers()
-        .filter(|broker| broker.is_active() && !image.is_cordoned(broker.id))
-        .map(|broker| broker.id)
-        .collect();
-    let slots = at_once_max.saturating_sub(
-        image
-            .moving()
-            .filter(|it| it.2.is_changing_replicas())
-            .count(),
-    );
-    if active.len() < 2 || slots == 0 {
-        return Vec::new();
-    }
-    let partitions = image.topics().flat_map(|topic| {
-        let numbered = topic.partitions.iter().zip(0..);
-        numbered.map(move |(partition, number)| (topic, number, partition))
-    });
-    let mut replica_counts: BTreeMap<NodeId, usize> =
-        active.iter().map(|node| (*node, 0)).collect();
-    let mut growing = Vec::new();
-    for (topic, number, partition) in partitions {
-        for node in &partition.replicas {
-            replica_counts.entry(*node).and_modify(|count| *count += 1);
-        }
-        let target = usize::try_from(factor(topic))
-            .unwrap_or(0)
-            .min(active.len());
-        let is_short = partition.replicas.len() < target;
-        if partition.auto_replication_factor
-            && is_short
-            && !partition.is_changing_replicas()
-            && growing.len() < slots
-        {
-            growing.push((topic, number, partition, target));
-        }
-    }
-    let grown = growing
-        .into_iter()
-        .map(|(topic, number, partition, target)| TargetReplicas {
-            topic: topic.name.to_string(),
-            partition: number,
-            replicas: Some(grow(image, partition, target, &mut replica_counts)),
-        });
-    grown.collect()
-}
-
-fn grow(
-    image: &MetadataImage,
-    partition: &PartitionRegistration,
-    target: usize,
-    replica_counts: &mut BTreeMap<NodeId, usize>,
-) -> Vec<NodeId> {
-    let rack = |node: &NodeId| {
-        image
-            .broker(*node)
-            .and_then(|broker| broker.rack.as_deref())
+        .filter(|broker| broker.is_active() && !image.is_cordoned(broker.id));
+    let input = BalanceInput {
+        disks: active.map(|broker| (broker.id, Vec::new())).collect(),
+        ..BalanceInput::default()
     };
-    let mut replicas = partition.replicas.clone();
-    while replicas.len() < target {
-        let others = replica_counts
-            .iter()
-            .filter(|(node, _)| !replicas.contains(node));
-        let next = others.min_by_key(|(node, count)| {
-            let shares_rack =
-                rack(node).is_some() && replicas.iter().any(|it| rack(it) == rack(node));
-            (shares_rack, **count, Reverse(**node))
-        });
-        let Some(next) = next.map(|(node, _)| *node) else {
-            break;
-        };
-        replica_counts.entry(next).and_modify(|count| *count += 1);
-        replicas.push(next);
-    }
-    replicas.sort();
-    let count = u64::try_from(replicas.len()).expect("a usize fits a u64");
-    let first = usize::try_from(partition.group_id % count).expect("smaller than a usize");
-    replicas.rotate_left(first);
-    replicas
+    let moving = image.moving().filter(|it| it.2.is_changing_replicas());
+    let slots = at_once_max.saturating_sub(moving.count());
+    let partitions = image.topics().flat_map(|topic| {
+        let target = usize::try_from(factor(topic)).unwrap_or(0);
+        let target = target.min(input.disks.len());
+        topic.partitions.iter().map(move |it| (it, target))
+    });
+    let growing = partitions.enumerate().filter(|(_, (partition, target))| {
+        partition.auto_replication_factor
+            && partition.replicas.len() < *target
+            && !partition.is_changing_replicas()
+    });
+    let mut model = None;
+    let grown = growing.take(slots).filter_map(|(at, (partition, target))| {
+        let model = model.get_or_insert_with(|| ClusterModel::of_cluster(image, &input));
+        model.change_factor(vec![at], target, |_, _| true).ok()?;
+        let grown = &model.partitions()[at];
+        let mut replicas = grown.replicas.clone();
+        replicas.sort();
+        replicas.rotate_left(usize::try_from(partition.group_id % target as u64).ok()?);
+        Some(TargetReplicas {
+            topic: grown.topic.to_owned(),
+            partition: grown.number,
+            replicas: Some(replicas),
+        })
+    });
+    grown.collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::image::PartitionRegistration;
     use crate::machine::{MetadataInput, MetadataReply};
     use crate::operations::{AlterReassignments, CompleteReassignment, RegisterBroker};
     use crate::testing::*;
+    use ottla_protocol::extensions::placement::ReplicaChoice;
+    use ottla_protocol::types::NodeId;
 
     #[test]
     fn replication_factors_grow_with_the_cluster_a_few_partitions_at_a_time() {
@@ -133,6 +86,7 @@ mod tests {
                 partitions,
                 allow_replication_factor_change: true,
                 is_growth: true,
+                choice: ReplicaChoice::Manual,
                 balance_move: None,
             };
             let reply = harness.execute(MetadataInput::AlterReassignments(grow));

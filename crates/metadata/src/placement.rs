@@ -10,9 +10,11 @@
 //! go to the racks after the leader's, at a distance that grows with each round, and within those
 //! to each broker in turn, so that the partitions led by one broker have followers on all others.
 //! The first replica, the preferred leader, is never on a fenced broker. Cordoned ones get none,
-//! and neither do those that were declared lost.
+//! and neither do those that were declared lost. A broker that is short of disk space comes after
+//! the others of its rack, like a fenced one. New partitions are empty, so the other tests of the
+//! [placement rule](crate::balance) do not apply to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::types::NodeId;
 use uuid::Uuid;
@@ -68,15 +70,17 @@ struct RackPosition {
 
 impl<'a> ReplicaPlacer<'a> {
     /// Groups the brokers by rack, active ones apart from the others.
-    pub fn new(image: &'a MetadataImage) -> Self {
+    pub fn new(image: &'a MetadataImage, short_of_space: &BTreeSet<NodeId>) -> Self {
         let mut racks: BTreeMap<Option<&str>, Rack<'a>> = BTreeMap::new();
         let usable: Vec<_> = image
             .surviving_brokers()
             .filter(|it| !image.is_cordoned(it.id))
             .collect();
+        let is_ready = |it: &BrokerRegistration| it.is_active() && !short_of_space.contains(&it.id);
+        let are_all_short = !usable.iter().any(|it| is_ready(it));
         for &broker in &usable {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
-            if broker.is_active() {
+            if is_ready(broker) || are_all_short && broker.is_active() {
                 rack.active.push(broker)
             } else {
                 rack.others.push(broker)
@@ -97,7 +101,7 @@ impl<'a> ReplicaPlacer<'a> {
 
     /// Places the replicas of the partition with this Raft group id. Group ids number the
     /// partitions of the whole cluster, which makes leaders rotate.
-    pub fn assign(
+    fn assign(
         &self,
         group_id: u64,
         replicas: usize,
@@ -123,6 +127,56 @@ impl<'a> ReplicaPlacer<'a> {
             directories,
             is_automatic: true,
         })
+    }
+
+    /// Places a number of partitions with consecutive Raft group ids. The rotation alone can give a broker a few more of their
+    /// replicas than another, which the balancer would then have to copy. So followers are exchanged until they are even.
+    pub fn assign_all(
+        &self,
+        first_group_id: u64,
+        partitions: usize,
+        replicas: usize,
+    ) -> Result<Vec<PartitionAssignment>, PlacementError> {
+        let assigned = (first_group_id..)
+            .take(partitions)
+            .map(|it| self.assign(it, replicas));
+        let mut all = assigned.collect::<Result<Vec<_>, _>>()?;
+        let racks = self.racks.iter().enumerate();
+        let of_racks = racks.flat_map(|(rack, it)| {
+            it.active
+                .iter()
+                .chain(&it.others)
+                .map(move |it| (it.id, rack))
+        });
+        let rack_of = BTreeMap::from_iter(of_racks);
+        let active = || self.racks.iter().flat_map(|it| &it.active);
+        let mut counts = BTreeMap::from_iter(rack_of.keys().map(|node| (*node, 0_usize)));
+        for node in all.iter().flat_map(|it| &it.replicas) {
+            *counts.entry(*node).or_default() += 1;
+        }
+        for _pass in 0..2 {
+            for (one, group_id) in all.iter_mut().zip(first_group_id..) {
+                for at in 1..one.replicas.len() {
+                    let from = one.replicas[at];
+                    let mates = |node| {
+                        let others = one.replicas.iter().filter(|it| **it != from);
+                        others.filter(|it| rack_of[it] == rack_of[&node]).count()
+                    };
+                    let better = active().filter(|to| {
+                        counts[&to.id] + 1 < counts[&from]
+                            && !one.replicas.contains(&to.id)
+                            && mates(to.id) <= mates(from)
+                    });
+                    if let Some(to) = better.min_by_key(|to| counts[&to.id]) {
+                        counts.entry(from).and_modify(|it| *it -= 1);
+                        counts.entry(to.id).and_modify(|it| *it += 1);
+                        (one.replicas[at], one.directories[at]) =
+                            (to.id, directory_for(to, group_id));
+                    }
+                }
+            }
+        }
+        Ok(all)
     }
 
     /// All brokers except the leader, in the order in which they get replicas: one of each other
@@ -198,8 +252,6 @@ fn remainder(value: u64, divisor: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
     use ottla_protocol::BrokerEpoch;
     use proptest::prelude::*;
 
@@ -255,8 +307,48 @@ mod tests {
         image(&test_brokers.collect::<Vec<_>>())
     }
 
+    #[test]
+    fn the_replicas_of_a_topic_are_even_wherever_the_rotation_begins() {
+        for (count, factor) in [(4, 2), (4, 3), (5, 2), (5, 3), (7, 3)] {
+            let image = brokers(count, 0);
+            let placer = ReplicaPlacer::new(&image, &BTreeSet::new());
+            for (first, partitions) in (1..30).flat_map(|first| (1..30).map(move |it| (first, it)))
+            {
+                let mut counts = vec![0; count];
+                for node in placer
+                    .assign_all(first, partitions, factor)
+                    .unwrap()
+                    .iter()
+                    .flat_map(|it| &it.replicas)
+                {
+                    counts[node.0 as usize - 1] += 1;
+                }
+                counts.sort_unstable();
+                assert!(
+                    counts[count - 1] <= counts[0] + 1,
+                    "{first} {partitions} {factor} {counts:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_broker_that_is_short_of_space_gets_replicas_only_if_there_is_no_other() {
+        let image = brokers(3, 0);
+        let assigned = |short: &[i32], count| {
+            let placer = ReplicaPlacer::new(&image, &short.iter().copied().map(NodeId).collect());
+            let all = (0..6).flat_map(|it| placer.assign(it, count).unwrap().replicas);
+            BTreeSet::from_iter(all.map(|it| it.0))
+        };
+        assert_eq!(assigned(&[2], 2), [1, 3].into());
+        assert_eq!(assigned(&[2], 3), [1, 2, 3].into());
+        assert_eq!(assigned(&[1, 2, 3], 1), [1, 2, 3].into());
+    }
+
     fn replicas(image: &MetadataImage, group_id: u64, count: usize) -> Vec<i32> {
-        let assignment = ReplicaPlacer::new(image).assign(group_id, count).unwrap();
+        let assignment = ReplicaPlacer::new(image, &BTreeSet::new())
+            .assign(group_id, count)
+            .unwrap();
         assignment.replicas.iter().map(|id| id.0).collect()
     }
 
@@ -275,7 +367,7 @@ mod tests {
     #[test]
     fn the_log_directories_of_a_broker_take_turns() {
         let image = brokers(1, 0);
-        let placement = ReplicaPlacer::new(&image);
+        let placement = ReplicaPlacer::new(&image, &BTreeSet::new());
         let used: BTreeSet<_> = (0..3)
             .map(|group_id| placement.assign(group_id, 1).unwrap().directories)
             .collect();
@@ -294,7 +386,9 @@ mod tests {
 
     #[test]
     fn too_few_or_only_fenced_brokers_are_errors() {
-        let error = ReplicaPlacer::new(&brokers(1, 1)).assign(0, 3).unwrap_err();
+        let error = ReplicaPlacer::new(&brokers(1, 1), &BTreeSet::new())
+            .assign(0, 3)
+            .unwrap_err();
         assert_eq!(
             error,
             PlacementError::TooFewBrokers {
@@ -302,9 +396,13 @@ mod tests {
                 registered: 2
             }
         );
-        let error = ReplicaPlacer::new(&brokers(0, 1)).assign(0, 1).unwrap_err();
+        let error = ReplicaPlacer::new(&brokers(0, 1), &BTreeSet::new())
+            .assign(0, 1)
+            .unwrap_err();
         assert_eq!(error, PlacementError::NoActiveBroker);
-        let error = ReplicaPlacer::new(&brokers(0, 0)).assign(0, 1).unwrap_err();
+        let error = ReplicaPlacer::new(&brokers(0, 0), &BTreeSet::new())
+            .assign(0, 1)
+            .unwrap_err();
         assert_eq!(error, PlacementError::NoActiveBroker);
     }
 

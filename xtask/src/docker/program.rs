@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::shell::{self, CommandResult};
 
 /// The largest size of a release build, in bytes.
-const BYTES_MAX: u64 = 75_000_000;
+const BYTES_MAX: u64 = 80_000_000;
 const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
 const ARM_COMPILER: &str = "aarch64-linux-gnu-gcc";
 

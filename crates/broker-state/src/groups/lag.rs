@@ -2,7 +2,8 @@
 //!
 //! It is measured periodically, so that a scrape costs nothing: the committed offset of each group
 //! and partition is compared with the high watermark, which [`LogProber`] finds on this broker or on
-//! the leader. The number of listed lags is limited; the largest come first, and the rest is counted.
+//! the leader. The number of listed lags is limited; those with lost records come first,
+//! then the largest, and the rest is counted.
 //! A partition without a committed offset has no lag, because where the group would begin is up to its
 //! consumers; its records are counted separately. A share group's lag is what it has not finished, and
 //! its age that of its start offset.
@@ -18,14 +19,16 @@ use ottla_group_coordinator::operations::{
 };
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::metrics::{MetricFamily, MetricsPage};
+use ottla_platform::clock::Clock;
 use ottla_protocol::{Offset, TopicId};
 use ottla_replication::cluster::Cluster;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
+use super::expiry::ExpiryWatch;
 use super::log_probes::{LogProbe, LogProber, ProbedLog};
 use super::shards::GroupShards;
 use crate::metadata_cache::MetadataCache;
-use crate::partitions::ReplicaManager;
+use crate::partitions::{PartitionId, ReplicaManager};
 use crate::shard::ShardHandle;
 use crate::share::{self, ShareShards};
 
@@ -35,8 +38,11 @@ pub struct GroupPartitionLag {
     pub group: Arc<str>,
     pub topic: Arc<str>,
     pub partition: i32,
-    /// Records below the high watermark that the group has not committed.
+    pub committed: Offset,
+    /// Records below the high watermark that the group has not committed, including deleted ones.
     pub records: i64,
+    /// Records that were deleted before the group committed them, now or lately.
+    pub expired_records: i64,
     /// Age of the first of them; 0 if there is none.
     pub seconds: f64,
 }
@@ -44,7 +50,6 @@ pub struct GroupPartitionLag {
 /// The lags of all groups that this node coordinates.
 #[derive(Debug, Default)]
 pub struct GroupLags {
-    /// The largest first.
     pub listed: Vec<GroupPartitionLag>,
     /// Number of lags that are not listed.
     pub unlisted: usize,
@@ -65,6 +70,7 @@ struct TopicPositions<'a> {
     is_share: bool,
 }
 
+type ExpiryWatches = BTreeMap<(Arc<str>, TopicId, i32), ExpiryWatch>;
 type ProbedLogs = BTreeMap<(TopicId, i32), ProbedLog>;
 
 pub struct LagMeter {
@@ -74,6 +80,8 @@ pub struct LagMeter {
     pub(crate) prober: LogProber,
     /// As they were measured last.
     latest: RwLock<Arc<GroupLags>>,
+    /// It has an entry for each committed offset of the last measurement.
+    expiry: Mutex<ExpiryWatches>,
 }
 
 impl LagMeter {
@@ -83,12 +91,19 @@ impl LagMeter {
         metadata_cache: Arc<MetadataCache>,
         partitions: Arc<ReplicaManager>,
         peers: Arc<Cluster>,
+        clock: Arc<dyn Clock>,
     ) -> LagMeter {
         LagMeter {
             share_coordinators,
             groups,
             metadata_cache,
-            prober: LogProber { partitions, peers },
+            prober: LogProber {
+                partitions,
+                peers,
+                clock,
+                times: Arc::default(),
+            },
+            expiry: Mutex::default(),
             latest: RwLock::default(),
         }
     }
@@ -98,8 +113,31 @@ impl LagMeter {
         Arc::clone(&self.latest.read())
     }
 
+    /// For each of these offsets, the age in seconds of the first record from there on. It is 0 if there is no such record, and
+    /// `None` if the offset is `None` or no replica can be asked.
+    pub async fn ages(&self, unread: Vec<Option<(PartitionId, Offset)>>) -> Vec<Option<f64>> {
+        let probes = unread.iter().flatten().map(|(id, offset)| LogProbe {
+            topic_id: id.0,
+            partition: id.1,
+            unread: Some(*offset),
+        });
+        let (probes, image) = (Vec::from_iter(probes), self.metadata_cache.current());
+        let mut logs = self.prober.probe(&image, &probes).await.into_iter();
+        let now_ms = self.prober.clock.now_ms();
+        let age = |log: ProbedLog| {
+            now_ms
+                .saturating_sub(log.written_ms.unwrap_or(now_ms))
+                .max(0)
+        };
+        let ages = unread
+            .iter()
+            .map(|it| it.and_then(|_| logs.next()?).map(age));
+        ages.map(|ms| Some(ms? as f64 / 1000.0)).collect()
+    }
+
     /// Measures again, and lists at most this many lags.
     pub async fn measure(&self, now_ms: i64, listed_max: usize) {
+        self.prober.sample_times(now_ms);
         let image = self.metadata_cache.current();
         let mut measured = GroupLags::default();
         let positions = self.positions(&image, &mut measured).await;
@@ -108,22 +146,39 @@ impl LagMeter {
         for it in &positions {
             it.add_lags(&logs, &mut lags, &mut measured);
         }
+        self.count_expired(&mut lags, &logs, now_ms);
         measured.uncommitted.sort_by_key(|it| Reverse(it.0));
         measured.uncommitted.truncate(listed_max);
-        lags.sort_by_key(|(lag, _)| Reverse(lag.records));
+        lags.sort_by_key(|(lag, _)| Reverse((lag.expired_records > 0, lag.records)));
         measured.unlisted = lags.len().saturating_sub(listed_max);
         lags.truncate(listed_max);
         // Only the listed lags get an age, because the first unread record may have to be read from disk.
-        let behind = lags.iter().take_while(|(lag, _)| lag.records > 0);
-        let probes = Vec::from_iter(behind.map(|(_, probe)| *probe));
-        let mut ages = self.prober.probe(&image, &probes).await.into_iter();
-        for (mut lag, _) in lags {
-            if let Some(written_ms) = ages.next().flatten().and_then(|it| it.written_ms) {
-                lag.seconds = now_ms.saturating_sub(written_ms).max(0) as f64 / 1000.0;
-            }
+        let unread = lags
+            .iter()
+            .map(|(lag, id)| (lag.records > 0).then_some((*id, lag.committed)));
+        let ages = self.ages(unread.collect()).await;
+        for ((mut lag, _), seconds) in lags.into_iter().zip(ages) {
+            lag.seconds = seconds.unwrap_or(0.0);
             measured.listed.push(lag);
         }
         *self.latest.write() = Arc::new(measured);
+    }
+
+    fn count_expired(
+        &self,
+        lags: &mut [(GroupPartitionLag, PartitionId)],
+        logs: &ProbedLogs,
+        now_ms: i64,
+    ) {
+        let mut watches = self.expiry.lock();
+        let before = std::mem::take(&mut *watches);
+        for (lag, id) in lags {
+            let (key, log) = ((Arc::clone(&lag.group), id.0, id.1), logs[id]);
+            let log = (log.start, log.high_watermark);
+            let watch = ExpiryWatch::next(before.get(&key), lag.committed, log, now_ms);
+            lag.expired_records = watch.expired_records;
+            watches.insert(key, watch);
+        }
     }
 
     /// Also counts the groups.
@@ -194,11 +249,10 @@ impl LagMeter {
 }
 
 impl TopicPositions<'_> {
-    /// Each lag comes with the probe that finds its age.
     fn add_lags(
         &self,
         logs: &ProbedLogs,
-        lags: &mut Vec<(GroupPartitionLag, LogProbe)>,
+        lags: &mut Vec<(GroupPartitionLag, PartitionId)>,
         measured: &mut GroupLags,
     ) {
         let (group, topic, topic_id) = (&self.group, &self.topic.name, self.topic.id);
@@ -207,22 +261,16 @@ impl TopicPositions<'_> {
                 measured.unknown += usize::from(self.topic.partition(partition).is_some());
                 continue;
             };
-            let first = offset.max(log.start);
             let lag = GroupPartitionLag {
                 group: Arc::clone(group),
                 topic: Arc::clone(topic),
                 partition,
-                records: (log.high_watermark.saturating_sub(first) - finished).max(0),
+                committed: offset,
+                records: (log.high_watermark.saturating_sub(offset) - finished).max(0),
+                expired_records: 0,
                 seconds: 0.0,
             };
-            lags.push((
-                lag,
-                LogProbe {
-                    topic_id,
-                    partition,
-                    unread: Some(first),
-                },
-            ));
+            lags.push((lag, (topic_id, partition)));
         }
         if self.is_share || self.offsets.is_empty() {
             return;
@@ -263,12 +311,28 @@ pub(crate) async fn committed_offsets(
 }
 
 impl GroupLags {
+    /// The groups that have lost records, each with a topic and the number of records.
+    pub fn expired(&self) -> Vec<(String, String, i64)> {
+        let mut sums = BTreeMap::<_, i64>::new();
+        for lag in self.listed.iter().filter(|it| it.expired_records > 0) {
+            *sums.entry((&*lag.group, &*lag.topic)).or_default() += lag.expired_records;
+        }
+        let named = |((group, topic), sum): ((&str, &str), _)| (group.into(), topic.into(), sum);
+        sums.into_iter().map(named).collect()
+    }
+
     /// Writes the lags of the last measurement.
     pub fn write(&self, page: &mut MetricsPage) {
         let records = page.family("ottla_group_lag_records");
         self.sample(records, |lag| lag.records);
         let seconds = page.family("ottla_group_lag_seconds");
         self.sample(seconds, |lag| lag.seconds);
+        let committed = page.family("ottla_group_committed_offset");
+        self.sample(committed, |lag| lag.committed);
+        let mut expired = page.family("ottla_group_expired_records");
+        for (group, topic, records) in self.expired() {
+            expired.sample(&[("group", &group), ("topic", &topic)], records);
+        }
         let mut uncommitted = page.family("ottla_group_uncommitted_partition_records");
         for (records, group, topic) in &self.uncommitted {
             uncommitted.sample(&[("group", group), ("topic", topic)], records);

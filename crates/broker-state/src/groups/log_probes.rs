@@ -8,15 +8,19 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_metadata::image::MetadataImage;
+use ottla_platform::clock::Clock;
 use ottla_platform::work::blocking;
+use ottla_protocol::extensions::lag::expired_records;
 use ottla_protocol::records::{Batches, TimestampType};
 use ottla_protocol::{NodeId, Offset, TopicId};
 use ottla_replication::cluster::Cluster;
 use ottla_replication::{FetchIsolation, Partition};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::offset_times::OffsetTimes;
 use crate::metadata_runner::{ControllerRequest, ask_peer};
-use crate::partitions::ReplicaManager;
+use crate::partitions::{PartitionId, ReplicaManager};
 
 const PROBES_PER_REQUEST_MAX: usize = 2_000;
 const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -43,9 +47,31 @@ pub(crate) struct LogProber {
     pub(super) partitions: Arc<ReplicaManager>,
     /// Knows the leaders, and which replicas are in sync.
     pub(super) peers: Arc<Cluster>,
+    pub(super) clock: Arc<dyn Clock>,
+    /// It has an entry for each replica on this broker that was in sync at the last sample.
+    pub(super) times: Arc<Mutex<BTreeMap<PartitionId, OffsetTimes>>>,
 }
 
 impl LogProber {
+    /// Notes the high watermarks of the replicas on this broker. One that is catching up gets its records late.
+    pub(super) fn sample_times(&self, now_ms: i64) {
+        let replicas = self.partitions.open_replicas_by_id();
+        let mut times = self.times.lock();
+        let mut before = std::mem::take(&mut *times);
+        for (id, replica) in replicas {
+            let leader = self
+                .peers
+                .leader(replica.partition.log().identity().group_id);
+            if leader.is_none_or(|it| it.in_sync.contains(&self.peers.me())) {
+                let end = replica.partition.watermarks().high_watermark;
+                let known = before.remove(&id);
+                let mut known = known.unwrap_or_else(|| OffsetTimes::new(end, now_ms));
+                known.sample(end, now_ms);
+                times.insert(id, known);
+            }
+        }
+    }
+
     /// The results are in the order of the probes. One is `None` if no replica can be asked.
     pub(super) async fn probe(
         &self,
@@ -105,17 +131,27 @@ impl LogProber {
 
     /// Uses the replicas on this broker.
     pub(crate) async fn probe_here(&self, probes: Vec<LogProbe>) -> Option<Vec<Option<ProbedLog>>> {
-        let partitions = Arc::clone(&self.partitions);
+        let (partitions, times) = (Arc::clone(&self.partitions), Arc::clone(&self.times));
+        let now_ms = self.clock.now_ms();
         let probe = move |probe: LogProbe| {
             let log = partitions
                 .find(probe.topic_id, probe.partition)
                 .ok()?
                 .partition;
             let watermarks = log.watermarks();
+            let written_ms = probe.unread.and_then(|unread| {
+                let known = times
+                    .lock()
+                    .get(&(probe.topic_id, probe.partition))
+                    .cloned();
+                let times =
+                    known.unwrap_or_else(|| OffsetTimes::new(watermarks.high_watermark, now_ms));
+                written_at(&log, unread, &times, now_ms)
+            });
             Some(ProbedLog {
                 start: watermarks.log_start_offset,
                 high_watermark: watermarks.high_watermark,
-                written_ms: probe.unread.and_then(|it| written_at(&log, it)),
+                written_ms,
             })
         };
         blocking(move || probes.into_iter().map(probe).collect())
@@ -124,19 +160,36 @@ impl LogProber {
     }
 }
 
-/// The timestamp of the first batch with records from this offset on, from its header. Blocks.
-fn written_at(log: &Partition, mut offset: Offset) -> Option<i64> {
+/// When the first record from this offset on was written, by this broker's clock. `None` if there is none. Blocks.
+fn written_at(log: &Partition, unread: Offset, times: &OffsetTimes, now_ms: i64) -> Option<i64> {
+    let start = log.watermarks().log_start_offset;
+    let first = first_record(log, unread.max(start));
+    let of_first = first.map(|(offset, timestamp)| {
+        // No record is older than its segment, unless the segment is a copy.
+        let created_ms = log.log().segment_created_ms(offset);
+        let is_copy = || log.log().caught_up_index().is_ok_and(|it| it.is_some());
+        let too_early = created_ms.filter(|it| timestamp < *it && !is_copy());
+        times.committed_ms(offset, Some(too_early.unwrap_or(timestamp)), now_ms)
+    });
+    if expired_records(unread, start) == 0 {
+        return of_first;
+    }
+    // A deleted record is at least as old as what is left.
+    let latest_ms = of_first.or_else(|| log.log().segment_created_ms(start));
+    Some(
+        times
+            .committed_ms(unread, None, now_ms)
+            .min(latest_ms.unwrap_or(now_ms)),
+    )
+}
+
+/// The first offset with a record from this one on, and the timestamp in the header of its batch. Blocks.
+fn first_record(log: &Partition, mut offset: Offset) -> Option<(Offset, i64)> {
     if offset < log.log().first_local_offset() {
         // A metric is not worth a download: the record is at least as old as its segment.
-        return Some(
-            log.log()
-                .remote_list()
-                .segments_from(offset)
-                .first()?
-                .newest_ms,
-        );
+        let list = log.log().remote_list();
+        return Some((offset, list.segments_from(offset).first()?.newest_ms));
     }
-    let mut written_ms = -1;
     for _ in 0..SKIPPED_BATCHES_MAX {
         let read = log
             .read(offset, 1, true, FetchIsolation::ReadUncommitted)
@@ -145,14 +198,15 @@ fn written_at(log: &Partition, mut offset: Offset) -> Option<i64> {
             .next()?
             .ok()?
             .header;
-        written_ms = match header.attributes.timestamp_type() {
-            TimestampType::CreateTime => header.base_timestamp,
-            TimestampType::LogAppendTime => header.max_timestamp,
-        };
         if !header.attributes.is_control() && header.record_count > 0 {
-            break;
+            let timestamp = match header.attributes.timestamp_type() {
+                TimestampType::CreateTime => header.base_timestamp,
+                TimestampType::LogAppendTime => header.max_timestamp,
+            };
+            return Some((offset.max(header.base_offset), timestamp));
         }
         offset = header.next_offset();
     }
-    (written_ms >= 0).then_some(written_ms)
+    // There may be records behind these batches, and they have no known timestamp.
+    Some((offset, i64::MAX))
 }

@@ -2,13 +2,14 @@
 //!
 //! All that it has begun is in the metadata, so the next controller goes on with it.
 
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use ottla_config::BalanceSettings;
-use ottla_metadata::balance::{BalanceInput, PartitionLoad, plan_balance};
+use ottla_metadata::balance::{BalanceInput, BrokerOutages, PartitionLoad, plan_balance};
 use ottla_metadata::image::{BalanceMove, MetadataImage};
 use ottla_metadata::operations::{AlterReassignments, TargetReplicas};
 use ottla_platform::clock::Clock;
@@ -26,6 +27,9 @@ use crate::preferred_leader::{ElectionDeadlines, elect};
 
 /// Time between two steps while there is something to move.
 const STEP_INTERVAL: Duration = Duration::from_secs(1);
+/// While nothing moves, the brokers are asked for their disks after this pause for each replica, but at least after that one.
+const PAUSE_PER_REPLICA: Duration = Duration::from_millis(1);
+const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// How long a broker may take to report its load, or to take over as leader.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -42,12 +46,43 @@ pub struct Balancer {
     pub moves_leaders: bool,
 }
 
-/// The last round of reports.
+/// What the controller has measured.
+#[derive(Default)]
 struct LoadMeasurement {
-    at: Instant,
-    reports: BTreeMap<NodeId, LoadReport>,
-    /// Since the round before; `None` after the first, and once there is nothing to move.
-    loads: Option<BTreeMap<u64, PartitionLoad>>,
+    /// The reports with which the present period of `ottla.balance.interval.ms` began.
+    period: Option<(Instant, BTreeMap<NodeId, LoadReport>)>,
+    /// Those of the period before.
+    rates: BTreeMap<u64, PartitionLoad>,
+    /// Set at the end of each period, until there is nothing to move.
+    has_new_rates: bool,
+    /// When the brokers are asked again.
+    due: Option<Instant>,
+}
+
+impl LoadMeasurement {
+    /// Returns the sizes of these reports, with the rates of the last period.
+    fn update(
+        &mut self,
+        reports: &BTreeMap<NodeId, LoadReport>,
+        now: Instant,
+        interval: Duration,
+    ) -> BTreeMap<u64, PartitionLoad> {
+        if let Some((began, before)) = self.period.take_if(|it| now - it.0 >= interval) {
+            (self.rates, self.has_new_rates) = (loads_between(&before, reports, now - began), true);
+        }
+        self.period.get_or_insert_with(|| (now, reports.clone()));
+        let replicas: usize = reports.values().map(|it| it.replicas.len()).sum();
+        let pause = PAUSE_PER_REPLICA.saturating_mul(u32::try_from(replicas).unwrap_or(u32::MAX));
+        self.due = Some(now + pause.max(PAUSE_MIN).min(interval));
+        let mut loads = loads_between(&BTreeMap::new(), reports, interval);
+        for (group, load) in &mut loads {
+            *load = PartitionLoad {
+                size_bytes: load.size_bytes,
+                ..self.rates.get(group).copied().unwrap_or_default()
+            };
+        }
+        loads
+    }
 }
 
 impl Balancer {
@@ -57,34 +92,45 @@ impl Balancer {
     }
 
     async fn run_loop(self) {
-        let mut last: Option<LoadMeasurement> = None;
+        let (mut measured, mut outages) = (LoadMeasurement::default(), BrokerOutages::default());
         loop {
             sleep(STEP_INTERVAL.min(self.settings().interval)).await;
             let (image, settings) = (self.metadata_cache.current(), self.settings());
+            outages.observe(&image, self.clock.monotonic());
             if !self.partition.is_leader() || image.brokers().count() < 2 {
-                last = None;
+                measured = LoadMeasurement::default();
                 continue;
             }
-            self.cancel_moves_to_fenced_brokers(&image).await;
+            let is_fenced = |node| image.broker(node).is_none_or(|it| it.fenced);
+            self.cancel_moves(&image, |node, _| is_fenced(node), "out of service")
+                .await;
+            if measured.due.is_some_and(|due| Instant::now() < due) {
+                continue;
+            }
+            let input = self.measure(&mut measured, &outages, &settings).await;
+            let short = input.short_of_space();
+            self.config.set_short_of_space(&short);
+            let is_paused = |node, group| {
+                let size_bytes = input.loads.get(&group).map(|it| it.size_bytes);
+                short.contains(&node)
+                    && input.copied_bytes.get(&(node, group)).copied() < size_bytes
+            };
+            let image = self.metadata_cache.current();
+            self.cancel_moves(&image, is_paused, "short of disk space")
+                .await;
             if !settings.is_enabled {
                 tracing::trace!(
                     target: "ottla_broker::balancer",
                     "Skipped a round of automatic partition balancing because the balancer is paused"
                 );
-                last = None;
-                continue;
-            }
-            if last
-                .as_ref()
-                .is_none_or(|it| it.at.elapsed() >= settings.interval)
-            {
-                last = Some(self.measure(&image, last.take()).await);
-            }
-            if let Some(measurement) = &mut last
-                && let Some(input) = self.input(measurement, settings)
-                && !self.step(&input).await
-            {
-                measurement.loads = None;
+                measured = LoadMeasurement {
+                    due: measured.due,
+                    ..LoadMeasurement::default()
+                };
+            } else if self.step(&input).await {
+                measured.due = None;
+            } else {
+                measured.has_new_rates = false;
             }
         }
     }
@@ -95,16 +141,43 @@ impl Balancer {
 
     async fn measure(
         &self,
-        image: &MetadataImage,
-        before: Option<LoadMeasurement>,
-    ) -> LoadMeasurement {
-        let asked = image
-            .brokers()
-            .map(async |it| Some((it.id, self.ask(it.id).await?)));
-        let at = Instant::now();
-        let reports = join_all(asked).await.into_iter().flatten().collect();
-        let loads = before.map(|before| loads_between(&before.reports, &reports, at - before.at));
-        LoadMeasurement { at, reports, loads }
+        measured: &mut LoadMeasurement,
+        outages: &BrokerOutages,
+        settings: &BalanceSettings,
+    ) -> BalanceInput {
+        let image = self.metadata_cache.current();
+        let brokers = image.brokers().map(|it| it.id);
+        let alive = brokers.filter(|it| *it == self.peers.me() || self.peers.is_alive(*it));
+        let asked = alive.map(async |node| Some((node, self.ask(node).await?)));
+        let now = Instant::now();
+        let reports = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());
+        let mut loads = measured.update(&reports, now, settings.interval);
+        loads.retain(|group, _| self.peers.leader(*group).is_some());
+        let copies = image.moving().flat_map(|(.., partition)| {
+            let copied = |node: &NodeId| {
+                let replica = reports.get(node)?.replicas.get(&partition.group_id)?;
+                Some(((*node, partition.group_id), replica.2))
+            };
+            Vec::from_iter(partition.adding.iter().filter_map(copied))
+        });
+        let dead =
+            |after| outages.dead(&image, self.clock.monotonic(), after, &settings.maintenance);
+        BalanceInput {
+            loads,
+            has_new_rates: measured.has_new_rates,
+            disks: reports
+                .iter()
+                .map(|(node, it)| (*node, it.disks()))
+                .collect(),
+            copied_bytes: copies.collect(),
+            is_upgraded: reports.values().all(|it| it.disks.is_some()),
+            leaving: settings.leaving.clone(),
+            dead: settings.rebuild_after.map(dead).unwrap_or_default(),
+            moves_all_partitions: settings.moves_all_partitions,
+            moves_leaders: self.moves_leaders,
+            bytes_per_second: settings.bytes_per_second,
+            moves_max: settings.moves_max,
+        }
     }
 
     async fn ask(&self, node: NodeId) -> Option<LoadReport> {
@@ -118,27 +191,6 @@ impl Balancer {
             PEER_TIMEOUT,
         )
         .await
-    }
-
-    fn input(
-        &self,
-        measurement: &LoadMeasurement,
-        settings: BalanceSettings,
-    ) -> Option<BalanceInput> {
-        let mut loads = measurement.loads.clone()?;
-        loads.retain(|group, _| self.peers.leader(*group).is_some());
-        let reports = measurement.reports.iter();
-        let alive =
-            reports.filter(|(node, _)| **node == self.peers.me() || self.peers.is_alive(**node));
-        Some(BalanceInput {
-            loads,
-            usable_bytes: alive.map(|(node, it)| (*node, it.usable_bytes)).collect(),
-            leaving: settings.leaving,
-            moves_all_partitions: settings.moves_all_partitions,
-            moves_leaders: self.moves_leaders,
-            bytes_per_second: settings.bytes_per_second,
-            moves_max: settings.moves_max,
-        })
     }
 
     /// Begins the next moves. Returns whether any are under way.
@@ -168,21 +220,24 @@ impl Balancer {
         }
     }
 
-    /// Such a move would wait for ever; it is planned anew when the broker is back, or for another one.
-    async fn cancel_moves_to_fenced_brokers(&self, image: &MetadataImage) {
+    /// Cancels the balancer's moves that would wait for ever. They are planned anew, perhaps for another broker. `is_stuck` gets
+    /// the broker and the Raft group of a new replica.
+    async fn cancel_moves(
+        &self,
+        image: &MetadataImage,
+        is_stuck: impl Fn(NodeId, u64) -> bool,
+        state: &str,
+    ) {
         for (topic, partition, moving) in image.moving() {
-            let is_gone = |node: &&NodeId| image.broker(**node).is_none_or(|it| it.fenced);
-            if let Some(gone) = moving.added_by_balancer().iter().find(is_gone) {
+            let mut added = moving.added_by_balancer().iter();
+            if let Some(stuck) = added.find(|it| is_stuck(**it, moving.group_id)) {
                 let back = TargetReplicas {
                     topic: topic.name.to_string(),
                     partition,
                     replicas: None,
                 };
-                self.reassign(
-                    back,
-                    format!("cancelled the replica move to broker {gone}, which is out of service"),
-                )
-                .await;
+                let why = format!("cancelled the replica move to broker {stuck}, which is {state}");
+                self.reassign(back, why).await;
             }
         }
     }
@@ -194,6 +249,7 @@ impl Balancer {
             partitions: vec![target],
             allow_replication_factor_change: false,
             is_growth: false,
+            choice: ReplicaChoice::Planned,
             balance_move: Some(BalanceMove {
                 time_ms: self.clock.now_ms(),
                 explanation: explanation.clone(),

@@ -1,6 +1,7 @@
 //! The controller: what the leader of the metadata partition does. It fences silent brokers, chooses
 //! the members and voters of the metadata quorum, places witnesses, and gives the cluster its secret.
 
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -189,6 +190,7 @@ impl Controller {
             partitions,
             allow_replication_factor_change: true,
             is_growth: true,
+            choice: ReplicaChoice::Planned,
             balance_move: None,
         };
         self.metadata.alter_reassignments(grow).await.is_ok()

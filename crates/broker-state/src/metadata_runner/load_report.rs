@@ -4,18 +4,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use ottla_metadata::balance::PartitionLoad;
+use ottla_metadata::balance::{DiskModel, PartitionLoad};
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::context::BrokerContext;
+use crate::partitions::measure_disk;
 
 /// It travels as JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct LoadReport {
-    /// Of the directory with the most, among those that get new logs.
+    /// The room of the disk with the most. A controller of release 0.3.0 needs it.
     pub(super) usable_bytes: u64,
+    /// The directories that get new logs. Release 0.3.0 does not report them.
+    #[serde(default)]
+    pub(super) disks: Option<Vec<DiskModel>>,
     /// By Raft group id: bytes produced and fetched since the replica was opened, and its size.
     pub(super) replicas: BTreeMap<u64, (u64, u64, u64)>,
 }
@@ -52,18 +56,29 @@ impl LoadReporter {
                 )
             });
         let (replicas, dirs) = (replicas.collect(), broker.storage.directories.clone());
-        let usable_bytes = blocking(move || {
-            let open = dirs
-                .iter()
-                .enumerate()
-                .filter(|(at, _)| !dirs.is_cordoned(*at));
-            open.filter_map(|(_, dir)| Some(dir.volume().ok()?.usable_bytes))
-                .max()
+        let measuring = blocking(move || {
+            let open = (0..dirs.len()).filter(|at| !dirs.is_cordoned(*at));
+            Vec::from_iter(open.filter_map(|at| measure_disk(&dirs[at])))
         });
+        let disks = measuring.await.ok()?;
+        let room_bytes = disks.iter().map(|it| it.room_bytes).max();
         Some(LoadReport {
-            usable_bytes: usable_bytes.await.ok()?.unwrap_or(0),
+            usable_bytes: room_bytes.unwrap_or(0).max(0).unsigned_abs(),
+            disks: Some(disks),
             replicas,
         })
+    }
+}
+
+impl LoadReport {
+    /// A broker without a working disk gets one without room.
+    pub(super) fn disks(&self) -> Vec<DiskModel> {
+        let unnamed = || DiskModel {
+            room_bytes: self.usable_bytes.try_into().unwrap_or(i64::MAX),
+            ..DiskModel::default()
+        };
+        let named = self.disks.clone().filter(|it| !it.is_empty());
+        named.unwrap_or_else(|| vec![unnamed()])
     }
 }
 
@@ -105,8 +120,8 @@ mod tests {
             (
                 NodeId(node),
                 LoadReport {
-                    usable_bytes: 0,
                     replicas,
+                    ..LoadReport::default()
                 },
             )
         };

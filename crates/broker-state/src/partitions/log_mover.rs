@@ -1,7 +1,7 @@
 //! Moves logs between this broker's directories (AlterReplicaLogDirs), one at a time. A log is copied while it is in use,
 //! and closed only for the last bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::replica_manager::{PartitionId, ReplicaManager};
+use crate::dynamic_config::DynamicConfig;
 use crate::metadata_cache::MetadataCache;
 
 /// The most that is copied and synced in one step.
@@ -34,9 +35,12 @@ pub struct LogMove {
 
 pub struct LogMover {
     node_id: NodeId,
-    directories: LogDirSet,
-    partitions: Arc<ReplicaManager>,
-    metadata_cache: Arc<MetadataCache>,
+    pub(super) directories: LogDirSet,
+    pub(super) partitions: Arc<ReplicaManager>,
+    pub(super) metadata_cache: Arc<MetadataCache>,
+    pub(super) config: Arc<DynamicConfig>,
+    /// The logs that are not moved automatically: an administrator has chosen their directory, or their move has failed.
+    pub(super) pinned: Mutex<BTreeSet<PartitionId>>,
     /// At most one for each replica.
     moves: Mutex<BTreeMap<PartitionId, LogMove>>,
     requested: Notify,
@@ -48,12 +52,15 @@ impl LogMover {
         directories: LogDirSet,
         partitions: Arc<ReplicaManager>,
         metadata_cache: Arc<MetadataCache>,
+        config: Arc<DynamicConfig>,
     ) -> LogMover {
         LogMover {
             node_id,
             directories,
             partitions,
             metadata_cache,
+            config,
+            pinned: Mutex::default(),
             moves: Mutex::default(),
             requested: Notify::new(),
         }
@@ -61,6 +68,11 @@ impl LogMover {
 
     /// Has a replica's log moved to a directory. Naming the one that it is in calls a move off.
     pub fn request(&self, id: PartitionId, replica: &Partition, target: usize) {
+        self.pinned.lock().insert(id);
+        self.queue(id, replica, target);
+    }
+
+    pub(super) fn queue(&self, id: PartitionId, replica: &Partition, target: usize) {
         let mut moves = self.moves.lock();
         if self.directories.position_of(replica.log().directory()) == Some(target) {
             moves.remove(&id);
@@ -112,6 +124,7 @@ impl LogMover {
                          replica was closed"
                     ),
                     Err(error) => {
+                        self.pinned.lock().insert(id);
                         tracing::error!(partition = name, directory, %error, "The log could not be moved; fix the cause and request the move again")
                     }
                 }
@@ -148,7 +161,7 @@ impl LogMover {
             {
                 return blocking(move || copy.discard()).await?.map(|()| false);
             }
-            let rate = self.rate();
+            let rate = self.rate(id);
             let step_bytes = rate.min(STEP_BYTES_MAX);
             if owed_bytes > 0 || rate == 0 {
                 let pause = Duration::try_from_secs_f64(owed_bytes as f64 / rate as f64);
@@ -174,12 +187,22 @@ impl LogMover {
         wanted.map(|it| *it = progress).is_some()
     }
 
-    fn rate(&self) -> u64 {
+    fn rate(&self, id: PartitionId) -> u64 {
         let image = self.metadata_cache.current();
         let configs = DynamicBrokerConfigs::for_broker(&image, self.node_id);
-        configs
+        let rate = configs
             .throttled_rate(LOG_DIR_MOVE_RATE)
-            .unwrap_or(u64::MAX)
+            .unwrap_or(u64::MAX);
+        if self.pinned.lock().contains(&id) {
+            return rate;
+        }
+        rate.min(
+            self.config
+                .watch_broker_config()
+                .borrow()
+                .balance
+                .bytes_per_second,
+        )
     }
 
     async fn switch(&self, id: PartitionId, replica: Partition, copy: LogCopy) -> io::Result<bool> {

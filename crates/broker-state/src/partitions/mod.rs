@@ -8,15 +8,20 @@
 //!
 //! - [`replica_manager`]: the replicas, and the changes to each;
 //! - [`plan_task`]: the task;
-//! - [`log_mover`]: moves of logs between this node's directories.
+//! - [`log_mover`]: moves of logs between this node's directories; [`disk_balancer`]: the automatic ones;
+//! - [`copy_meter`]: the progress of the new replicas of the partitions that are led here.
 
 pub(crate) mod committed;
+mod copy_meter;
+mod disk_balancer;
 mod log_mover;
 mod plan_task;
 mod replica_manager;
 #[cfg(test)]
 mod tests;
 
+pub use copy_meter::CopyMeter;
+pub(crate) use disk_balancer::measure_disk;
 pub use log_mover::{LogMove, LogMover};
 pub use plan_task::PlanSender;
 pub use replica_manager::replica_keys;

@@ -16,7 +16,7 @@ use ottla_replication::{
     AssignmentValidity, OpenPartitionError, Partition, PartitionSpec, RaftGroups, ReplicaKey,
     ReplicaStart,
 };
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
@@ -106,6 +106,8 @@ pub struct ReplicaManager {
     /// Counts the changes of the table.
     changes: watch::Sender<u64>,
     opening: Semaphore,
+    /// The replicas whose retention was lowered, until the retention task takes them.
+    shortened: Mutex<BTreeSet<PartitionId>>,
     /// Held while replicas are opened, closed or deleted.
     pub(super) changing: tokio::sync::Mutex<()>,
 }
@@ -123,6 +125,7 @@ impl ReplicaManager {
             hosted: RwLock::default(),
             changes: watch::Sender::default(),
             opening: Semaphore::new(OPENING_AT_ONCE_MAX),
+            shortened: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
         }
     }
@@ -173,6 +176,11 @@ impl ReplicaManager {
         let of_it = hosted.iter().filter(|(id, _)| id.0 == topic_id);
         let open = of_it.filter_map(|(id, hosted)| Some((*id, hosted.open()?.partition.clone())));
         open.collect::<Vec<_>>().into_iter()
+    }
+
+    /// The replicas whose retention was lowered since the last call.
+    pub fn take_shortened(&self) -> BTreeSet<PartitionId> {
+        std::mem::take(&mut self.shortened.lock())
     }
 
     /// Notifies of each change of the table.
@@ -557,6 +565,9 @@ impl ReplicaManager {
                 let resolve =
                     || Arc::new((self.resolve)(configs).of_topic(&hosted.described.id.topic));
                 let settings = Arc::clone(settings.get_or_insert_with(resolve));
+                if settings.retains_less_than(&replica.settings) {
+                    self.shortened.lock().insert((topic_id, number));
+                }
                 replica.partition.set_config(settings.log_config().clone());
                 replica
                     .partition

@@ -117,6 +117,7 @@ fn broker_context(
         Arc::clone(&cluster.metadata_cache),
         Arc::clone(&cluster.partitions),
         Arc::clone(&cluster.peers),
+        Arc::clone(&startup.clock),
     );
     let clock = startup.clock;
     let authorizer = match startup.config.authorizer.clone() {

@@ -150,10 +150,12 @@ impl ClusterComponents {
             storage.directories.clone(),
             Arc::clone(&partitions),
             Arc::clone(&metadata_cache),
+            Arc::clone(&context.dynamic_config),
         );
         let log_mover = Arc::new(log_mover);
         resume_moves(&log_mover, &partitions, interrupted);
         overseeing.spawn(Arc::clone(&log_mover).run());
+        overseeing.spawn(Arc::clone(&log_mover).balance_disks());
         let followers = MetadataTasks {
             stop_metadata,
             metadata: following_metadata,

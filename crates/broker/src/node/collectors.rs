@@ -15,8 +15,8 @@ use ottla_storage::{DiskCondition, LogDir, LogDirSet, LogDirStats, VolumeSpace};
 use parking_lot::Mutex;
 
 use super::topic_metrics::TopicMetrics;
-use crate::memory_monitor;
 use crate::observer::RequestObserver;
+use crate::{memory_monitor, partition_traffic};
 
 /// Registers the collector. It has weak references to the components, so that it does not keep them alive.
 pub(super) fn register(
@@ -36,6 +36,9 @@ pub(super) fn register(
             collect_controller(&broker, page);
             broker.write_metadata_log_metrics(page);
             topics.lock().write(&broker, page);
+            partition_traffic::write_metrics(&broker, page);
+            let clients_max = broker.config.observability.listed_clients_max;
+            broker.metrics.clients.write(page, clients_max);
             collect_groups(&broker, page);
             broker.write_growth_metrics(page);
             broker.clients.telemetry.write_metrics(page);

@@ -216,6 +216,7 @@ fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault
         partitions: config.topics.partitions,
         replication_factor: config.topics.replication_factor,
         places_witnesses: config.places_witnesses,
+        short_of_space: Default::default(),
         configs,
         groups: GroupConfigDefaults::new(&config.explicit_values()),
         broker_setting_status: ottla_config::classify_setting,

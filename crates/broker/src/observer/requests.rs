@@ -1,13 +1,17 @@
-//! Decides which requests are logged as slow, and which get a span. For the others it takes no lock and counts nothing.
+//! Decides which requests are logged as slow or rejected, and which get a span. For the others it takes no lock and counts nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::Config;
+use ottla_metadata::image::MetadataImage;
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_network::server::CompletedRequest;
+use ottla_network::server::{CompletedRequest, HandledRequest};
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{Random, mix};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::ProduceResponse;
+use ottla_protocol::request::RequestHeader;
 use parking_lot::Mutex;
 
 use super::traces::{RequestSpan, SpanExporter, TracesError};
@@ -18,12 +22,19 @@ const LOGGER: &str = "ottla_broker::slow_requests";
 const LOGGED_MAX: u32 = 10;
 const LOG_WINDOW: Duration = Duration::from_secs(10);
 const CLIENT_ID_CHARACTERS_MAX: usize = 100;
+const REJECTED_CONTENTS: [ErrorCode; 4] = [
+    ErrorCode::InvalidTimestamp,
+    ErrorCode::InvalidRecord,
+    ErrorCode::MessageTooLarge,
+    ErrorCode::RecordListTooLarge,
+];
 
 pub(crate) struct RequestObserver {
     clock: Arc<dyn Clock>,
     slow_after: Option<Duration>,
     slow_requests: Counter,
     logged: Mutex<LogWindow>,
+    rejections: Mutex<LogWindow>,
     exporter: Option<SpanExporter>,
     /// A request gets a span if its hash is below this.
     sampled_below: u64,
@@ -68,6 +79,7 @@ impl RequestObserver {
             slow_after: settings.slow_request,
             slow_requests: Counter::default(),
             logged: Mutex::default(),
+            rejections: Mutex::default(),
             seed: exporter.as_ref().map_or(0, |_| random.next_u64()),
             exporter,
             sampled_below: (settings.traces_ratio * u64::MAX as f64) as u64,
@@ -100,7 +112,7 @@ impl RequestObserver {
         if is_slow || hash < self.sampled_below {
             exporter.push(RequestSpan::new(
                 request,
-                client_id(request),
+                client_id(request.header),
                 mix(hash),
                 self.clock.now_ms(),
                 is_slow,
@@ -118,7 +130,7 @@ impl RequestObserver {
             version = request.header.version,
             ms = request.time.as_millis(),
             client = %request.peer.address,
-            client_id = ?client_id(request),
+            client_id = ?client_id(request.header),
             principal = ?request.peer.principal.to_string(),
             correlation_id = request.header.correlation_id,
             request_bytes = request.request_bytes,
@@ -126,6 +138,37 @@ impl RequestObserver {
             not_logged,
             "A request was slow"
         );
+    }
+
+    /// Logs the batches that are rejected for their contents. A producer does not send those again, so their records are lost.
+    pub(crate) fn log_rejected_batches(
+        &self,
+        request: HandledRequest<'_>,
+        response: &ProduceResponse,
+        image: &MetadataImage,
+    ) {
+        for topic in &response.responses {
+            for partition in &topic.partition_responses {
+                let error = ErrorCode::from_code(partition.error_code);
+                if !REJECTED_CONTENTS.contains(&error) {
+                    continue;
+                }
+                let Some(not_logged) = self.rejections.lock().admit(self.clock.monotonic()) else {
+                    continue;
+                };
+                let by_id = image.topic_by_id(topic.topic_id.into());
+                let name = by_id.map_or(topic.name.as_str(), |it| &it.name);
+                tracing::warn!(
+                    partition = %format_args!("{name}-{}", partition.index),
+                    error = error.name(),
+                    client = %request.peer.address,
+                    client_id = ?client_id(request.header),
+                    principal = ?request.peer.principal.to_string(),
+                    not_logged,
+                    "Rejected a batch of records"
+                );
+            }
+        }
     }
 
     pub(crate) fn write_metrics(&self, page: &mut MetricsPage) {
@@ -139,8 +182,8 @@ impl RequestObserver {
     }
 }
 
-fn client_id(request: &CompletedRequest<'_>) -> String {
-    let id = request.header.client_id.as_deref().unwrap_or_default();
+fn client_id(header: &RequestHeader) -> String {
+    let id = header.client_id.as_deref().unwrap_or_default();
     id.chars().take(CLIENT_ID_CHARACTERS_MAX).collect()
 }
 

@@ -1,8 +1,11 @@
 //! Describing the cluster and its brokers.
 
 use ottla_protocol::extensions::connection_report::{CONNECTION_REPORT_TAG, ConnectionReport};
+use ottla_protocol::extensions::lag::{AGES_PER_REQUEST_MAX, LAG_AGE_TAG, UnreadOffset};
+use ottla_protocol::extensions::traffic_report::{TRAFFIC_REPORT_TAG, TrafficReport};
 use ottla_protocol::messages::DescribeClusterRequest;
 use ottla_protocol::{ErrorCode, NodeId};
+use serde::de::DeserializeOwned;
 
 use super::Admin;
 use crate::cluster::BrokerNode;
@@ -28,20 +31,58 @@ impl Admin<'_> {
         &self,
         node: NodeId,
     ) -> Result<Option<ConnectionReport>, ClientError> {
+        self.cluster_report(node, CONNECTION_REPORT_TAG, "connections")
+            .await
+    }
+
+    /// The same for the traffic of its partitions and clients.
+    pub async fn describe_traffic(
+        &self,
+        node: NodeId,
+    ) -> Result<Option<TrafficReport>, ClientError> {
+        self.cluster_report(node, TRAFFIC_REPORT_TAG, "traffic")
+            .await
+    }
+
+    async fn cluster_report<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        tag: i32,
+        what: &str,
+    ) -> Result<Option<T>, ClientError> {
         let build = |_| {
-            DescribeClusterRequest::default()
-                .with_unknown_tagged_field(CONNECTION_REPORT_TAG, bytes::Bytes::new())
+            DescribeClusterRequest::default().with_unknown_tagged_field(tag, bytes::Bytes::new())
         };
         let response = self.client.send_to_node(node, build).await?;
-        let subject = format!("the connections of broker {node}");
         super::authorization::check(
-            subject,
+            format!("the {what} of broker {node}"),
             response.error_code,
             None,
             "DESCRIBE on the cluster",
         )?;
-        let report = response.unknown_tagged_fields.get(&CONNECTION_REPORT_TAG);
+        let report = response.unknown_tagged_fields.get(&tag);
         Ok(report.and_then(|json| serde_json::from_slice(json).ok()))
+    }
+
+    /// The age in seconds of the first record from each offset on, by the brokers' clocks. Returns `None` if the cluster does not
+    /// know such ages, like Kafka.
+    pub async fn describe_ages(&self, unread: &[UnreadOffset]) -> Option<Vec<Option<f64>>> {
+        let mut ages = Vec::new();
+        for some in unread.chunks(AGES_PER_REQUEST_MAX) {
+            let json = bytes::Bytes::from(serde_json::to_vec(some).ok()?);
+            let build = |_| {
+                DescribeClusterRequest::default()
+                    .with_unknown_tagged_field(LAG_AGE_TAG, json.clone())
+            };
+            let response = self
+                .client
+                .retry(|_| self.client.send_to_any_node(build))
+                .await
+                .ok()?;
+            let json = response.unknown_tagged_fields.get(&LAG_AGE_TAG)?;
+            ages.extend(serde_json::from_slice::<Vec<Option<f64>>>(json).ok()?);
+        }
+        Some(ages)
     }
 
     /// Describes the cluster, with its fenced brokers if the broker can list them.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ottla_protocol::extensions::backlog_report::{BACKLOG_REPORT_TAG, BacklogReport};
 use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::{MEMORY_REPORT_TAG, MemoryShortage};
@@ -88,6 +89,15 @@ impl Admin<'_> {
         node: NodeId,
     ) -> Result<Option<NetworkReport>, ClientError> {
         let json = self.broker_report(node, NETWORK_REPORT_TAG).await?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    /// Asks a broker about the moves that it leads and the groups that have lost records. Returns `None` if it does not report that.
+    pub async fn describe_backlog(
+        &self,
+        node: NodeId,
+    ) -> Result<Option<BacklogReport>, ClientError> {
+        let json = self.broker_report(node, BACKLOG_REPORT_TAG).await?;
         Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 

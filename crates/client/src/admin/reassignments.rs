@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_protocol::extensions::placement::{PLACEMENT_TAG, PlacementReport};
+use ottla_protocol::extensions::placement::{PLACEMENT_TAG, PlacementReport, ReplicaChoice};
 use ottla_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -47,8 +47,19 @@ impl Admin<'_> {
         &self,
         reassignments: &[PartitionReassignment],
     ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
+        self.reassign_as(reassignments, ReplicaChoice::Manual).await
+    }
+
+    /// The same, and tells Ottla whether its balancer may move the partitions later.
+    pub async fn reassign_as(
+        &self,
+        reassignments: &[PartitionReassignment],
+        choice: ReplicaChoice,
+    ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
+        let choice = serde_json::to_vec(&choice).unwrap_or_default();
         let build = |_| {
             AlterPartitionReassignmentsRequest::default()
+                .with_unknown_tagged_field(PLACEMENT_TAG, choice.clone().into())
                 .with_timeout_ms(self.broker_timeout_ms())
                 .with_topics(reassignments.iter().map(reassignable).collect())
         };

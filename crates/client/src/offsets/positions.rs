@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_protocol::extensions::lag::expired_records;
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::admin::{GroupDescription, ListedOffset, SHARE_GROUP, ShareOffset};
@@ -14,7 +15,7 @@ pub struct GroupPosition {
     pub partition: TopicPartition,
     /// Of a share group, the start offset.
     pub committed: Option<Offset>,
-    /// The log start offset. It is looked up only if there is no committed offset.
+    /// The log start offset. It is looked up only if the group has records left.
     pub log_start: Option<Offset>,
     /// The log end offset; `None` if the leader did not return it.
     pub end: Option<Offset>,
@@ -29,6 +30,12 @@ impl GroupPosition {
             .or_else(|| Some(self.end?.saturating_sub(self.committed?)))
     }
 
+    /// The part of the lag that was deleted before the group committed it.
+    pub fn expired_records(&self) -> i64 {
+        let both = self.committed.zip(self.log_start);
+        both.map_or(0, |(committed, start)| expired_records(committed, start))
+    }
+
     /// The records in the partition, if the group has no committed offset in it.
     pub fn uncommitted_records(&self) -> Option<i64> {
         let records = self.end?.saturating_sub(self.log_start?).max(0);
@@ -41,6 +48,8 @@ impl GroupPosition {
 pub struct TotalLag {
     /// The sum of the lags that are known.
     pub records: i64,
+    /// The part of it that was deleted.
+    pub expired_records: i64,
     /// Partitions that have records, but no committed offset.
     pub uncommitted_partitions: usize,
     pub uncommitted_records: i64,
@@ -52,6 +61,9 @@ impl TotalLag {
     pub fn of(positions: &[GroupPosition]) -> TotalLag {
         let mut total = TotalLag::default();
         for position in positions {
+            total.expired_records = total
+                .expired_records
+                .saturating_add(position.expired_records());
             match (position.lag(), position.uncommitted_records()) {
                 (Some(lag), _) => total.records = total.records.saturating_add(lag.max(0)),
                 (None, Some(0)) => {}
@@ -115,12 +127,12 @@ pub async fn positions(
         partitions.extend(numbers.map(|number| TopicPartition::new(topic.clone(), number)));
     }
     let ends = lookup_offsets(client, &partitions, OffsetSpec::Latest).await;
-    let is_uncommitted = |it: &&TopicPartition| {
-        committed.get(it).is_none_or(|it| it.start.is_none())
-            && ends.get(it).is_some_and(Result::is_ok)
+    let is_behind = |it: &&TopicPartition| {
+        let end = ends.get(it).and_then(|end| Some(end.as_ref().ok()?.offset));
+        committed.get(it).and_then(|it| it.start) < end
     };
-    let uncommitted = partitions.iter().filter(is_uncommitted).cloned().collect();
-    let starts = lookup_offsets(client, &uncommitted, OffsetSpec::Earliest).await;
+    let behind = partitions.iter().filter(is_behind).cloned().collect();
+    let starts = lookup_offsets(client, &behind, OffsetSpec::Earliest).await;
     let position = |partition: TopicPartition| GroupPosition {
         log_start: starts
             .get(&partition)

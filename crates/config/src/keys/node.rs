@@ -275,6 +275,22 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          traffic are reported.",
     ),
     SettingDefinition::new(
+        "ottla.metrics.partitions.max",
+        SettingType::Int,
+        Some("2000"),
+        SettingValidator::AtLeast(0),
+        "The maximum number of partitions for which this broker reports per-partition metrics. The partitions with the \
+         most traffic are reported.",
+    ),
+    SettingDefinition::new(
+        "ottla.metrics.clients.max",
+        SettingType::Int,
+        Some("500"),
+        SettingValidator::AtLeast(0),
+        "The maximum number of combinations of a user and a client ID for which this broker reports metrics. Those that \
+         have been throttled are reported first, and then those with the most traffic.",
+    ),
+    SettingDefinition::new(
         "ottla.metrics.kafka.names",
         SettingType::Boolean,
         Some("false"),
@@ -349,7 +365,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Boolean,
         Some("true"),
         SettingValidator::Any,
-        "Whether the balancer automatically spreads replicas and preferred leaders across brokers and racks. Set this \
+        "Whether the balancer automatically spreads replicas and preferred leaders across brokers, racks and disks. Set this \
          to false to pause it. Moves that are already in progress are completed.",
     ),
     SettingDefinition::new(
@@ -390,6 +406,22 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::Any,
         "The ids of brokers from which the balancer moves all replicas. If this is set cluster-wide, new replicas are \
          not placed on these brokers either.",
+    ),
+    SettingDefinition::new(
+        "ottla.balance.rebuild.after.ms",
+        SettingType::Long,
+        Some("7200000"),
+        SettingValidator::AtLeast(-1),
+        "How long a broker may be down before the balancer rebuilds its replicas on the other brokers. With -1, it never \
+         does.",
+    ),
+    SettingDefinition::new(
+        "ottla.balance.maintenance.brokers",
+        SettingType::List,
+        Some(""),
+        SettingValidator::Any,
+        "The IDs of brokers that are under maintenance. The balancer does not rebuild their replicas, however long they are \
+         down.",
     ),
     SettingDefinition::new(
         "ottla.peer.listener",

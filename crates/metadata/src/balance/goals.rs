@@ -1,12 +1,23 @@
-//! The goals of the balancer, in order: leaving brokers are empty; replicas are in different racks; no broker is hot;
-//! brokers have about as many replicas; and about as many leaders. A later goal never undoes an earlier one, and each
-//! has a tolerance, so that moving comes to an end.
+//! The goals of the balancer, in the order in which it works on them:
+//!
+//! 1. Leaving brokers and dead ones are empty.
+//! 2. No broker is short of disk space.
+//! 3. Replicas are in different racks.
+//! 4. Each topic is spread evenly.
+//! 5. No broker's disks are crowded.
+//! 6. No broker is hot.
+//! 7. Brokers have about as many replicas, and about as many leaders.
+//!
+//! Moving comes to an end, because the goals also have a rank: racks, space, usage, load, topics, numbers. A move never
+//! works against a goal of a higher rank, and stays clear of that goal's threshold.
 
 use std::cmp::Reverse;
 
 use ottla_protocol::types::NodeId;
 
-use super::model::{BalanceInput, BrokerModel, CandidateMove, ClusterModel, MoveKind};
+use super::disk_goals::{even_out_usage, relieve_short_disks};
+use super::input::BalanceInput;
+use super::model::{BrokerModel, CandidateMove, ClusterModel, MoveKind, TopicModel};
 use crate::image::MetadataImage;
 use crate::operations::TargetReplicas;
 
@@ -22,31 +33,39 @@ pub struct PlannedMove {
     pub explanation: String,
 }
 
-type ExplainedMove = (CandidateMove, String);
+pub(super) type ExplainedMove = (CandidateMove, String);
+type Goal = fn(&ClusterModel<'_>) -> Option<ExplainedMove>;
 
-/// The next moves. While a broker is down only leaving ones are emptied: the load is not what it will be.
+/// The next moves. While a broker is down that may return, only the first two goals count: the load is not what it will be.
 pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedMove> {
-    let mut model = ClusterModel::new(image, input);
-    let mut staying = image.brokers().filter(|it| !input.leaving.contains(&it.id));
-    let are_all_up = staying.all(|it| model.brokers.contains_key(&it.id));
+    let brokers = image.brokers().filter(|it| !it.is_only_controller());
+    let mut staying = brokers
+        .map(|it| it.id)
+        .filter(|it| !input.leaving.contains(it) && !input.dead.contains(it));
+    let evens_out = input.has_new_rates && staying.all(|it| input.is_up(image, it));
+    let is_short = !input.short_of_space().is_empty();
+    if !evens_out && !is_short && input.leaving.is_empty() && input.dead.is_empty() {
+        return Vec::new();
+    }
+    let goals: [(bool, Goal); 7] = [
+        (input.is_upgraded, relieve_short_disks),
+        (evens_out, spread_over_racks),
+        (evens_out && input.is_upgraded, spread_topics),
+        (evens_out && input.is_upgraded, even_out_usage),
+        (evens_out, cool_hot_broker),
+        (evens_out, even_out_replicas),
+        (evens_out, even_out_leaders),
+    ];
+    let mut model = ClusterModel::of_cluster(image, input);
     let moving = image
         .moving()
         .filter(|it| it.2.is_changing_replicas())
         .count();
     let next = |_| {
-        let goals = [
-            spread_over_racks,
-            cool_hot_broker,
-            even_out_replicas,
-            even_out_leaders,
-        ];
-        let evening_out = || {
-            goals
-                .iter()
-                .filter(|_| are_all_up)
-                .find_map(|goal| goal(&model))
-        };
-        let (step, reason) = empty_leaving(&model, input).or_else(evening_out)?;
+        let (step, reason) = empty_brokers(&model, input).or_else(|| {
+            let mut goals = goals.iter().filter(|(applies, _)| *applies);
+            goals.find_map(|(_, goal)| goal(&model))
+        })?;
         model.apply(step);
         let partition = &model.partitions[step.partition];
         let what = match step.kind {
@@ -66,45 +85,103 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
     (moving..input.moves_max).map_while(next).collect()
 }
 
-fn empty_leaving(model: &ClusterModel<'_>, input: &BalanceInput) -> Option<ExplainedMove> {
-    let mut replicas = input
-        .leaving
-        .iter()
-        .flat_map(|from| (0..model.partitions.len()).map(|it| (it, *from)));
-    let step = replicas.find_map(|(partition, from)| {
-        model.replica_moves(partition, from).min_by_key(|step| {
-            let to = &model.brokers[&step.to];
-            (
-                model.shares_rack(partition, step.to, from),
-                to.replicas,
-                to.load,
-            )
-        })
-    })?;
-    Some((step, format!("broker {} is leaving", step.from)))
+/// A broker that is leaving gives up all its replicas. A dead one keeps those that were placed manually, and those for
+/// which no rack is left.
+fn empty_brokers(model: &ClusterModel<'_>, input: &BalanceInput) -> Option<ExplainedMove> {
+    let dead = input.dead.iter().filter(|_| input.is_upgraded);
+    dead.chain(&input.leaving).find_map(|from| {
+        let is_leaving = input.leaving.contains(from);
+        let mut partitions = model.partitions.iter().enumerate();
+        let step = partitions.find_map(|(at, it)| {
+            if !(it.can_move && it.replicas.contains(from) && (is_leaving || it.is_free)) {
+                return None;
+            }
+            let step = model.replica_move(at, *from, model.best_broker(at, *from)?);
+            let fits = model.brokers[&step.to].missing_bytes(step.size_bytes) == 0;
+            (fits && (is_leaving || model.keeps_racks(&step))).then_some(step)
+        })?;
+        let state = if is_leaving {
+            "is leaving"
+        } else {
+            "has been down for too long"
+        };
+        Some((step, format!("broker {from} {state}")))
+    })
 }
 
 fn spread_over_racks(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
-    let free = model
-        .partitions
-        .iter()
-        .enumerate()
-        .filter(|(at, _)| model.may_copy(*at));
+    let partitions = model.partitions.iter().enumerate();
     let mut followers =
-        free.flat_map(|(at, it)| it.replicas.iter().skip(1).map(move |from| (at, *from)));
+        partitions.flat_map(|(at, it)| it.replicas.iter().skip(1).map(move |from| (at, *from)));
     let step = followers.find_map(|(partition, from)| {
-        if !model.shares_rack(partition, from, from) {
+        if model.rack_mates(partition, from, from) == 0 {
             return None;
         }
         let is_elsewhere = |to: NodeId| {
-            model.brokers[&to].rack.is_some() && !model.shares_rack(partition, to, from)
+            model.brokers[&to].rack.is_some() && model.rack_mates(partition, to, from) == 0
         };
-        let steps = model
-            .replica_moves(partition, from)
-            .filter(|step| is_elsewhere(step.to));
+        let steps = model.copies(partition, from);
+        let steps = steps.filter(|step| is_elsewhere(step.to));
         steps.min_by_key(|step| model.brokers[&step.to].replicas)
     })?;
     Some((step, "two replicas were in the same rack".to_owned()))
+}
+
+/// The large topics come first.
+fn spread_topics(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
+    let mut topics = Vec::from_iter(model.topics.values());
+    topics
+        .sort_by_cached_key(|it| Reverse(it.shares.values().map(|it| it.size_bytes).sum::<u64>()));
+    let is_harmless = harmless(model);
+    topics
+        .into_iter()
+        .find_map(|topic| spread_topic(model, topic, &is_harmless))
+}
+
+/// Moves a replica if two brokers' numbers differ by more than one. Its size is the average of what the target lacks, so that
+/// the target gets its share of the bytes along with its share of the replicas, and nothing has to move twice.
+fn spread_topic(
+    model: &ClusterModel<'_>,
+    topic: &TopicModel,
+    is_harmless: impl Fn(&CandidateMove) -> bool,
+) -> Option<ExplainedMove> {
+    let count = |node| topic.share(node).replicas;
+    let open = model.staying().filter(|(_, it)| it.is_open);
+    let fewest = open.map(|(node, _)| count(node)).min()?;
+    let has_more = |node: &&NodeId| count(**node) > fewest + 1;
+    topic.shares.keys().find(has_more)?;
+    let mean_count = model.mean(|node, _| count(node));
+    let mean_bytes = model.mean(|node, _| topic.share(node).size_bytes);
+    let steps = topic.partitions.clone().flat_map(|at| {
+        let sources = model.partitions[at].replicas.iter().filter(has_more);
+        sources.flat_map(move |from| model.copies(at, *from))
+    });
+    let helps = |step: &CandidateMove| count(step.from) > count(step.to) + 1 && is_harmless(step);
+    let step = steps.filter(helps).min_by_key(|step| {
+        let (from, to) = (topic.share(step.from), topic.share(step.to));
+        let lacking = mean_count.saturating_sub(to.replicas).max(1);
+        let wanted_bytes = mean_bytes.saturating_sub(to.size_bytes) / lacking;
+        (
+            to.replicas,
+            Reverse(from.replicas),
+            step.size_bytes.abs_diff(wanted_bytes),
+            Reverse(from.size_bytes),
+        )
+    })?;
+    let (many, few) = (count(step.from), count(step.to));
+    let reason =
+        format!("the source broker has {many} replicas of the topic and the target has only {few}");
+    Some((step, reason))
+}
+
+/// Tells whether the target of a move stays clear of being hot or crowded.
+fn harmless(model: &ClusterModel<'_>) -> impl Fn(&CandidateMove) -> bool {
+    let (mean, usage_max) = (model.mean(|_, it| it.load), model.usage_max());
+    let load_max = mean + (mean / 10).max(HOT_BYTES_PER_SECOND_MIN / 2);
+    move |step| {
+        (step.load == 0 || model.brokers[&step.to].load + step.load <= load_max)
+            && model.keeps_usage(step, usage_max)
+    }
 }
 
 /// The brokers by a figure, the highest first.
@@ -112,11 +189,7 @@ fn descending(
     model: &ClusterModel<'_>,
     figure: impl Fn(&BrokerModel<'_>) -> u64,
 ) -> Vec<(NodeId, u64)> {
-    let mut brokers: Vec<_> = model
-        .brokers
-        .iter()
-        .map(|(id, it)| (*id, figure(it)))
-        .collect();
+    let mut brokers: Vec<_> = model.staying().map(|(id, it)| (id, figure(it))).collect();
     brokers.sort_by_key(|(_, figure)| Reverse(*figure));
     brokers
 }
@@ -124,7 +197,7 @@ fn descending(
 /// Leadership moves first, since that copies nothing. A move has to leave both brokers clearly below what the hot one
 /// had: a partition that is hot by itself is not passed around.
 fn cool_hot_broker(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
-    let mean = model.mean(|it| it.load);
+    let (mean, usage_max) = (model.mean(|_, it| it.load), model.usage_max());
     let is_hot =
         |(_, load): &(NodeId, u64)| *load > mean + (mean / 5).max(HOT_BYTES_PER_SECOND_MIN);
     let mut hot = descending(model, |it| it.load)
@@ -135,7 +208,9 @@ fn cool_hot_broker(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
             |step: &CandidateMove| (load - step.load).max(model.brokers[&step.to].load + step.load);
         // With many small partitions none makes a difference alone.
         let is_clear = |step: &CandidateMove| {
-            step.load > 0 && model.brokers[&step.to].load + step.load + (load - mean) / 4 < load
+            step.load > 0
+                && model.brokers[&step.to].load + step.load + (load - mean) / 4 < load
+                && model.keeps_usage(step, usage_max)
         };
         let step = model.moves_from(from).filter(is_clear).min_by_key(|step| {
             let is_small = step.load < (load - mean) / 20;
@@ -165,16 +240,15 @@ fn even_out_leaders(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
     even_out(model, MoveKind::Leadership, "leaders", |it| it.leaders)
 }
 
-/// Moves to the broker with the fewest, if two differ by more than one and a tenth of the mean, and it stays cool.
+/// Moves to the broker with the fewest, if two differ by more than one and a tenth of the mean.
 fn even_out(
     model: &ClusterModel<'_>,
     kind: MoveKind,
     what: &str,
     count: fn(&BrokerModel<'_>) -> u64,
 ) -> Option<ExplainedMove> {
-    let tolerance = model.mean(count).div_ceil(10).max(1);
-    let mean_load = model.mean(|it| it.load);
-    let load_max = mean_load + (mean_load / 10).max(HOT_BYTES_PER_SECOND_MIN / 2);
+    let tolerance = model.mean(|_, it| count(it)).div_ceil(10).max(1);
+    let is_harmless = harmless(model);
     let brokers = descending(model, count);
     let fewest = brokers.last()?.1;
     let mut crowded = brokers
@@ -185,7 +259,8 @@ fn even_out(
             let to = &model.brokers[&step.to];
             step.kind == kind
                 && count(to) + tolerance < *many
-                && (step.load == 0 || to.load + step.load <= load_max)
+                && model.keeps_topic_spread(step)
+                && is_harmless(step)
         };
         let steps = model.moves_from(*from).filter(helps);
         let step = steps.min_by_key(|step| {
@@ -205,5 +280,9 @@ fn even_out(
 }
 
 fn rate(bytes_per_second: u64) -> String {
-    format!("{:.1} MiB/s", bytes_per_second as f64 / f64::from(1 << 20))
+    format!("{}/s", mebibytes(bytes_per_second))
+}
+
+pub(super) fn mebibytes(bytes: u64) -> String {
+    format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }

@@ -1,5 +1,6 @@
 //! The balancer, run until it rests.
 
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::types::NodeId;
@@ -12,7 +13,18 @@ use crate::machine::{MetadataInput, MetadataReply};
 use crate::operations::*;
 use crate::testing::*;
 
+mod commands;
+mod space;
+
 const MIB: u64 = 1 << 20;
+
+fn disk(total_bytes: u64, room_bytes: i64) -> Vec<DiskModel> {
+    vec![DiskModel {
+        path: "/data".to_owned(),
+        total_bytes,
+        room_bytes,
+    }]
+}
 
 struct BalancedCluster {
     harness: MetadataHarness,
@@ -32,6 +44,8 @@ impl BalancedCluster {
             moves_leaders: true,
             bytes_per_second: 1_000 * MIB,
             moves_max: 4,
+            has_new_rates: true,
+            is_upgraded: true,
             ..BalanceInput::default()
         };
         for (id, rack) in (1..).zip(racks) {
@@ -39,8 +53,8 @@ impl BalancedCluster {
                 rack: rack.map(Into::into),
                 ..registration(id)
             }));
-            input.usable_bytes.insert(NodeId(id), 1 << 40);
-            if input.usable_bytes.len() == founders {
+            input.disks.insert(NodeId(id), disk(1 << 40, 1 << 40));
+            if input.disks.len() == founders {
                 create_one(&mut harness, new_topic("t", partitions, factor)).unwrap();
             }
         }
@@ -77,6 +91,7 @@ impl BalancedCluster {
                 partitions: vec![target],
                 allow_replication_factor_change: false,
                 is_growth: false,
+                choice: ReplicaChoice::Manual,
                 balance_move: explanation.map(|explanation| BalanceMove {
                     time_ms: 0,
                     explanation,
@@ -86,21 +101,16 @@ impl BalancedCluster {
     }
 
     fn complete(&mut self) {
-        let topic_id = self.harness.state().topic("t").unwrap().id;
-        for (state, partition) in self
-            .partitions()
-            .iter()
-            .zip(0..)
-            .filter(|it| it.0.is_changing_members())
-        {
-            let members = state.target_voters();
+        let moving = self.harness.state().moving();
+        let moving = moving.map(|(topic, partition, state)| CompleteReassignment {
+            topic_id: topic.id,
+            partition,
+            members: state.target_voters(),
+            leader_epoch: ottla_protocol::LeaderEpoch(0),
+        });
+        for complete in Vec::from_iter(moving) {
             self.harness
-                .execute(MetadataInput::CompleteReassignment(CompleteReassignment {
-                    topic_id,
-                    partition,
-                    members,
-                    leader_epoch: ottla_protocol::LeaderEpoch(0),
-                }));
+                .execute(MetadataInput::CompleteReassignment(complete));
         }
     }
 
@@ -133,7 +143,7 @@ impl BalancedCluster {
                 .filter(|it| it.replicas.iter().take(positions).any(|it| it == node))
                 .count()
         };
-        self.input.usable_bytes.keys().map(count).collect()
+        self.input.disks.keys().map(count).collect()
     }
 }
 
@@ -148,7 +158,7 @@ fn a_new_broker_fills_with_replicas_and_leaders() {
     let moves = cluster.run();
     assert_eq!(
         moves[0].explanation,
-        "replica from broker 1 to 4: the source broker has 12 replicas and the target has only 0"
+        "replica from broker 2 to 4: the source broker has 12 replicas of the topic and the target has only 0"
     );
     assert_eq!(
         (cluster.counts(3), cluster.counts(1)),
@@ -239,10 +249,10 @@ fn what_an_administrator_placed_moves_only_off_a_leaving_broker() {
 #[test]
 fn nothing_moves_to_a_full_disk_or_too_slowly_or_without_a_leader_or_while_a_broker_is_down() {
     let changes: [fn(&mut BalancedCluster); 4] = [
-        |it| _ = it.input.usable_bytes.insert(NodeId(3), MIB),
+        |it| _ = it.input.disks.insert(NodeId(3), disk(1 << 40, 1 << 20)),
         |it| it.set_loads(|_, _| 600 * MIB),
         |it| it.input.loads.clear(),
-        |it| _ = it.input.usable_bytes.remove(&NodeId(2)),
+        |it| _ = it.input.disks.remove(&NodeId(2)),
     ];
     for change in changes {
         let mut cluster = BalancedCluster::new(&[None; 3], 2, 8, 1);

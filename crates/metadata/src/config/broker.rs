@@ -75,6 +75,7 @@ pub const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled.rate";
 pub const LOG_DIR_MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 pub const LEAVING_BROKERS: &str = "ottla.balance.leaving.brokers";
+pub const MAINTENANCE_BROKERS: &str = "ottla.balance.maintenance.brokers";
 
 /// Parses one of the throttle rates.
 ///

@@ -31,7 +31,7 @@ pub(crate) use broker::list_setting_default;
 pub use broker::{
     BrokerSettingStatus, CORDONED_LOG_DIRS, DynamicBrokerConfigs, FOLLOWER_THROTTLED_RATE,
     InvalidBrokerConfig, LEADER_THROTTLED_RATE, LEAVING_BROKERS, LOG_DIR_MOVE_RATE,
-    dynamic_topic_default_setting, is_throttled_rate, topic_default_setting,
+    MAINTENANCE_BROKERS, dynamic_topic_default_setting, is_throttled_rate, topic_default_setting,
 };
 pub use check::ConfigValidator;
 pub use defaults::{InvalidDefault, TopicConfigDefaults};

@@ -27,7 +27,7 @@ use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
     BrokerSettingStatus, CORDONED_LOG_DIRS, ConfigType, DynamicBrokerConfigs, GroupConfigDefaults,
-    LEAVING_BROKERS, MetricsSubscription, is_group_list, list_setting_default,
+    LEAVING_BROKERS, MAINTENANCE_BROKERS, MetricsSubscription, is_group_list, list_setting_default,
     topic_default_setting, topic_key,
 };
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
@@ -403,7 +403,11 @@ fn list_of<'a>(
         ResourceType::Topic => topic_key(key)
             .filter(|key| key.kind == ConfigType::List)
             .and_then(|key| key.default),
-        ResourceType::Broker if key == CORDONED_LOG_DIRS || key == LEAVING_BROKERS => Some(""),
+        ResourceType::Broker
+            if [CORDONED_LOG_DIRS, LEAVING_BROKERS, MAINTENANCE_BROKERS].contains(&key) =>
+        {
+            Some("")
+        }
         ResourceType::Broker => list_setting_default(key),
         ResourceType::Group => is_group_list(key).then_some(""),
         ResourceType::ClientMetrics => MetricsSubscription::is_list(key).then_some(""),

@@ -1,5 +1,9 @@
 //! Defaults and limits for creating topics and partitions.
 
+use std::collections::BTreeSet;
+
+use ottla_protocol::types::NodeId;
+
 use crate::config::{BrokerSettingStatus, GroupConfigDefaults, TopicConfigDefaults};
 use crate::image::Configs;
 
@@ -13,6 +17,8 @@ pub struct CreationDefaults {
     pub replication_factor: Option<i16>,
     /// `ottla.witness.enable`.
     pub places_witnesses: bool,
+    /// The brokers that the controller knows to be short of disk space.
+    pub short_of_space: BTreeSet<NodeId>,
     /// Defaults of topic configs.
     pub configs: TopicConfigDefaults,
     /// Defaults and bounds of group configs.
@@ -46,6 +52,7 @@ impl Default for CreationDefaults {
             partitions: 1,
             replication_factor: None,
             places_witnesses: false,
+            short_of_space: BTreeSet::new(),
             configs: TopicConfigDefaults::default(),
             groups: GroupConfigDefaults::default(),
             broker_setting_status: |_, _| BrokerSettingStatus::Unknown,

@@ -35,7 +35,7 @@ impl<'a> PartitionPlan<'a> {
     pub(super) fn new(image: &'a MetadataImage, defaults: &CreationDefaults) -> Self {
         Self {
             image,
-            placement: ReplicaPlacer::new(image),
+            placement: ReplicaPlacer::new(image, &defaults.short_of_space),
             witnesses: defaults.places_witnesses.then(|| WitnessPlacer::new(image)),
             limits: defaults.limits,
             next_group_id: image.next_group_id(),
@@ -53,10 +53,8 @@ impl<'a> PartitionPlan<'a> {
         partitions: usize,
         replicas: usize,
     ) -> Result<Vec<PartitionAssignment>, MetadataError> {
-        (self.next_group_id..)
-            .take(partitions)
-            .map(|group_id| self.placement.assign(group_id, replicas))
-            .collect::<Result<_, _>>()
+        self.placement
+            .assign_all(self.next_group_id, partitions, replicas)
             .map_err(|error| {
                 let message =
                     format!("Unable to replicate the partition {replicas} time(s): {error}");

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use ottla_protocol::types::{NodeId, TopicId};
 use ottla_protocol::{BrokerEpoch, LeaderEpoch};
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,8 @@ pub struct AlterReassignments {
     /// Whether this raises automatic replication factors. Otherwise a reassignment that changes the
     /// factor makes it fixed.
     pub is_growth: bool,
+    #[serde(default)]
+    pub choice: ReplicaChoice,
     /// Set if this is a move of the balancer, which never replaces a reassignment of somebody else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balance_move: Option<BalanceMove>,
@@ -97,7 +100,21 @@ impl AlterReassignments {
             {
                 return Err(MetadataError::from_code(ErrorCode::ReassignmentInProgress));
             }
-            let is_by_cluster = self.is_growth || self.balance_move.is_some();
+            if self.choice == ReplicaChoice::Released {
+                let next = PartitionRegistration {
+                    is_placed_automatically: true,
+                    ..partition.clone()
+                };
+                records.extend(
+                    (next != *partition).then(|| record(topic.id, request.partition, next)),
+                );
+                return Ok(());
+            }
+            // The balancer must not repeat a move of its own that somebody has canceled.
+            let is_by_cluster = self.is_growth
+                || self.balance_move.is_some()
+                || self.choice == ReplicaChoice::Planned
+                || request.replicas.is_none() && partition.last_move.is_none();
             let mut next = match request.replicas {
                 Some(replicas) => {
                     let next = assign(image, partition, &replicas, may_change_factor)?;

@@ -10,6 +10,7 @@ mod memory;
 mod metadata_log;
 mod tenants;
 mod tiering;
+mod traffic;
 
 use super::page::MetricType;
 
@@ -31,13 +32,15 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 19] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 21] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
     ("Controller", CONTROLLER),
     ("Metadata log", metadata_log::METADATA_LOG),
     ("Topics", TOPICS),
+    ("Single partitions and moves", traffic::BY_PARTITION),
+    ("Users and client IDs", traffic::BY_CLIENT),
     ("Topics that grow", growth::GROWTH),
     ("Groups and transactions", COORDINATORS),
     ("Share groups", SHARE_GROUPS),
@@ -300,16 +303,24 @@ const TOPICS: &[MetricDefinition] = &[
 const COORDINATORS: &[MetricDefinition] = &[
     gauge(
         "ottla_group_lag_records",
-        "Consumer lag: the number of records after the group's committed offset, for each partition that has a \
-         committed offset. The broker that coordinates the group reports it.",
+        "Consumer lag: the number of records after the group's committed offset, including deleted ones, for each partition \
+         that has a committed offset. The broker that coordinates the group reports it.",
     )
     .by(&["group", "topic", "partition"]),
     gauge(
         "ottla_group_lag_seconds",
-        "Age of the oldest batch of records that the group has not fully committed, for the same partitions as \
-         ottla_group_lag_records. It is 0 if only transaction markers are left.",
+        "Age of the oldest batch of records that the group has not fully committed, by the brokers' clocks, for the same \
+         partitions as ottla_group_lag_records. It is 0 if only transaction markers are left.",
     )
     .by(&["group", "topic", "partition"]),
+    gauge("ottla_group_committed_offset", "The group's committed offset, for the same partitions.")
+        .by(&["group", "topic", "partition"]),
+    gauge(
+        "ottla_group_expired_records",
+        "Records that were deleted before the group committed them. The series is absent if there are none, and stays for \
+         five minutes after the group has skipped them.",
+    )
+    .by(&["group", "topic"]),
     gauge(
         "ottla_group_uncommitted_partition_records",
         "Records in the partitions in which the group has no committed offset, for each topic in which it has one. \

@@ -6,12 +6,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 use ottla_protocol::TopicId;
+use ottla_protocol::api::ApiKey;
 use ottla_protocol::extensions::connection_report::{
     ConnectionReport, REPORTED_CONNECTIONS_MAX, ReportedConnection,
 };
+use ottla_protocol::request::RequestHeader;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::client_traffic::{ClientCounters, ClientTraffic};
 use crate::server::{ClientPeer, TopicUse};
 
 const CLIENT_ID_CHARACTERS_MAX: usize = 200;
@@ -29,16 +32,24 @@ struct ConnectionTraffic {
     requests: AtomicU64,
     request_bytes: AtomicU64,
     response_bytes: AtomicU64,
+    throttled_ms: AtomicU64,
 }
 
 /// A connection's entry, which is removed when this is dropped.
 pub(crate) struct ListedConnection {
     all: ClientConnections,
     traffic: Arc<ConnectionTraffic>,
+    clients: Arc<ClientTraffic>,
+    /// The counters of its user and client ID, once it has needed them.
+    client: OnceLock<Arc<ClientCounters>>,
 }
 
 impl ClientConnections {
-    pub(crate) fn add(&self, peer: &Arc<ClientPeer>) -> ListedConnection {
+    pub(crate) fn add(
+        &self,
+        peer: &Arc<ClientPeer>,
+        clients: &Arc<ClientTraffic>,
+    ) -> ListedConnection {
         let traffic = Arc::new(ConnectionTraffic {
             peer: Arc::clone(peer),
             opened: Instant::now(),
@@ -47,12 +58,18 @@ impl ClientConnections {
             requests: AtomicU64::new(0),
             request_bytes: AtomicU64::new(0),
             response_bytes: AtomicU64::new(0),
+            throttled_ms: AtomicU64::new(0),
         });
         self.0
             .lock()
             .insert(peer.connection_id, Arc::clone(&traffic));
         let all = ClientConnections(Arc::clone(&self.0));
-        ListedConnection { all, traffic }
+        ListedConnection {
+            all,
+            traffic,
+            clients: Arc::clone(clients),
+            client: OnceLock::new(),
+        }
     }
 
     /// Closes the connections that have used a topic, each between two requests. Jobs read the metadata of their broker.
@@ -91,16 +108,18 @@ impl ConnectionTraffic {
             requests: self.requests.load(Relaxed),
             request_bytes: self.request_bytes.load(Relaxed),
             response_bytes: self.response_bytes.load(Relaxed),
+            throttled_ms: self.throttled_ms.load(Relaxed),
         }
     }
 }
 
 impl ListedConnection {
     /// Counts a request that was completed at `now`, with the sizes of the request and of its response.
-    pub(crate) fn count(&self, client_id: Option<&str>, now: Instant, sizes_bytes: [usize; 2]) {
+    pub(crate) fn count(&self, header: &RequestHeader, now: Instant, sizes_bytes: [usize; 2]) {
         let traffic = &*self.traffic;
-        let shortened = |id: &str| id.chars().take(CLIENT_ID_CHARACTERS_MAX).collect();
-        traffic.client_id.get_or_init(|| client_id.map(shortened));
+        traffic
+            .client_id
+            .get_or_init(|| header.client_id.as_deref().map(shortened));
         let answered_ms = now.duration_since(traffic.opened).as_millis() as u64;
         traffic.answered_ms.store(answered_ms, Relaxed);
         // Only the connection's task writes, so no atomic addition is needed.
@@ -108,7 +127,36 @@ impl ListedConnection {
         add(&traffic.requests, 1);
         add(&traffic.request_bytes, sizes_bytes[0]);
         add(&traffic.response_bytes, sizes_bytes[1]);
+        match header.api.key {
+            ApiKey::Produce => self
+                .client(header)
+                .produced_bytes
+                .add(sizes_bytes[0] as u64),
+            ApiKey::Fetch | ApiKey::ShareFetch => {
+                self.client(header).fetched_bytes.add(sizes_bytes[1] as u64);
+            }
+            _ => {}
+        }
     }
+
+    /// Counts that the connection is throttled from `from` on, which is now or the end of its present throttle.
+    pub(crate) fn count_throttle(&self, header: &RequestHeader, from: Instant, until: Instant) {
+        let time_ms = until.saturating_duration_since(from).as_millis() as u64;
+        self.traffic.throttled_ms.fetch_add(time_ms, Relaxed);
+        self.client(header).throttle(Instant::now(), until);
+    }
+
+    fn client(&self, header: &RequestHeader) -> &ClientCounters {
+        self.client.get_or_init(|| {
+            let client_id = shortened(header.client_id.as_deref().unwrap_or_default());
+            self.clients
+                .counters((shortened(&self.traffic.peer.principal.name), client_id))
+        })
+    }
+}
+
+fn shortened(name: &str) -> String {
+    name.chars().take(CLIENT_ID_CHARACTERS_MAX).collect()
 }
 
 impl Drop for ListedConnection {

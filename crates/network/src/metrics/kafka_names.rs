@@ -1,5 +1,5 @@
 //! The names that dashboards for Apache Kafka use: those of Prometheus's JMX exporter with its example rules for Kafka,
-//! and that of kafka_exporter for the lag.
+//! and those of kafka_exporter.
 
 use super::page::MetricsPage;
 
@@ -28,6 +28,12 @@ impl KafkaName {
 }
 
 pub const KAFKA_NAMES: &[KafkaName] = &[
+    same("kafka_brokers", "ottla_controller_active_brokers"),
+    same(
+        "kafka_consumergroup_current_offset",
+        "ottla_group_committed_offset",
+    )
+    .with_label("group", "consumergroup"),
     same("kafka_consumergroup_lag", "ottla_group_lag_records").with_label("group", "consumergroup"),
     same(
         "kafka_controller_kafkacontroller_activebrokercount",
@@ -104,6 +110,20 @@ pub const KAFKA_NAMES: &[KafkaName] = &[
         "kafka_server_replicamanager_underreplicatedpartitions",
         "ottla_under_replicated_partitions",
     ),
+    same(
+        "kafka_topic_partition_current_offset",
+        "ottla_partition_end_offset",
+    ),
+    same(
+        "kafka_topic_partition_in_sync_replica",
+        "ottla_partition_in_sync_replicas",
+    ),
+    same(
+        "kafka_topic_partition_oldest_offset",
+        "ottla_partition_start_offset",
+    ),
+    same("kafka_topic_partition_replicas", "ottla_partition_replicas"),
+    same("kafka_topic_partitions", "ottla_topic_partitions"),
 ];
 
 /// Repeats the metrics that are on the page under Kafka's names.

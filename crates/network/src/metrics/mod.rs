@@ -1,12 +1,12 @@
 //! The broker's metrics, in the Prometheus text format.
 //!
-//! Reading order: `counter` and `histogram` (updated while requests are handled), `requests`, `fetches`, `network` and
-//! `throttling`
-//! (the metrics built from them), `registry` (all metrics, and the gauges that are computed at a scrape), `page` (the
+//! Reading order: `counter` and `histogram` (updated while requests are handled), `requests`, `fetches`, `network`,
+//! `connections`, `client_traffic` and `throttling` (the metrics built from them), `registry` (all metrics, and the gauges that are computed at a scrape), `page` (the
 //! text format), `catalog` (name, type, labels and meaning of each metric),
 //! `kafka_names`.
 
 mod catalog;
+mod client_traffic;
 mod connections;
 mod counter;
 mod fetches;
@@ -24,6 +24,7 @@ mod throttling;
 pub mod exposition;
 
 pub use catalog::{MetricDefinition, SECTIONS};
+pub use client_traffic::ClientTraffic;
 pub use connections::ClientConnections;
 pub(crate) use connections::ListedConnection;
 pub use counter::Counter;

@@ -1,6 +1,7 @@
 //! All metrics of a broker.
 
 use std::fmt;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 
@@ -21,6 +22,7 @@ pub struct Metrics {
     pub fetches: FetchMetrics,
     pub network: NetworkMetrics,
     pub connections: super::ClientConnections,
+    pub clients: Arc<super::ClientTraffic>,
     pub http: HttpMetrics,
     /// The memory for requests.
     pub memory: MemoryMetrics,
@@ -139,7 +141,7 @@ mod tests {
     #[test]
     fn collectors_are_called_at_each_scrape() {
         let metrics = Metrics::new();
-        let flushes = std::sync::Arc::new(Histogram::default());
+        let flushes = Arc::new(Histogram::default());
         let seen = flushes.clone();
         metrics.register_collector(move |page| {
             page.histogram("ottla_log_flush_seconds", &seen.snapshot());

@@ -194,7 +194,10 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         ClientConnectionTask {
             stream,
             session,
-            listed: network.metrics.connections.add(&peer),
+            listed: network
+                .metrics
+                .connections
+                .add(&peer, &network.metrics.clients),
             peer,
             frames: RequestFrameReader::new(network.limits.request_bytes_max),
             network,
@@ -412,7 +415,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         }
         let service = &self.network.service;
         let throttled = service.on_request(&self.peer, &info.header, info.frame_bytes);
-        self.throttle(throttled);
+        self.throttle(&info.header, throttled);
         let service = &self.network.service;
         match renewed.unwrap_or_else(|| service.handle(&self.peer, &info.header, request)) {
             HandlerReply::Now(response) if self.in_flight.is_empty() => {
@@ -443,7 +446,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
                     work_time: self.work_time.take(),
                 };
                 let throttled = self.network.service.on_response(completed, &mut response);
-                self.throttle(throttled);
+                self.throttle(&header, throttled);
                 self.tell_throttle_time(&mut response);
                 match encode_response(&header, response) {
                     Ok(frame) => response_bytes = self.queue(frame, permit),
@@ -460,8 +463,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         let (requests, time) = (&self.network.metrics.requests, started.elapsed());
         requests.finished(header.api.key.code(), time, frame_bytes, response_bytes);
         let sizes_bytes = [frame_bytes, response_bytes];
-        self.listed
-            .count(header.client_id.as_deref(), started + time, sizes_bytes);
+        self.listed.count(&header, started + time, sizes_bytes);
         self.network.service.on_completed(&CompletedRequest {
             peer: &self.peer,
             header: &header,
@@ -472,9 +474,12 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         });
     }
 
-    fn throttle(&mut self, time: Duration) {
+    fn throttle(&mut self, header: &RequestHeader, time: Duration) {
         if !time.is_zero() {
-            self.throttled_until = self.throttled_until.max(Some(Instant::now() + time));
+            let now = Instant::now();
+            let from = self.throttled_until.unwrap_or(now).max(now);
+            self.listed.count_throttle(header, from, now + time);
+            self.throttled_until = self.throttled_until.max(Some(now + time));
             self.has_to_tell_throttle = true;
         }
     }

@@ -29,4 +29,7 @@ pub struct ReportedConnection {
     pub requests: u64,
     pub request_bytes: u64,
     pub response_bytes: u64,
+    /// The time for which quotas have held it up.
+    #[serde(default)]
+    pub throttled_ms: u64,
 }

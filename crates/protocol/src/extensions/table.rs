@@ -6,12 +6,14 @@
 //! The broker's handlers enforce the permissions, and this list only states them. A test compares it with the table in
 //! `docs/internals/protocol-extensions.md`.
 
+use super::backlog_report::BACKLOG_REPORT_TAG;
 use super::connection_report::CONNECTION_REPORT_TAG;
 use super::delay_report::DELAY_REPORT_TAG;
 use super::disk_report::DISK_REPORT_TAG;
 use super::growth::GROWTH_STATUS;
 use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
+use super::lag::LAG_AGE_TAG;
 use super::links::{
     LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, TOPIC_STATUS_PREFIX,
 };
@@ -23,6 +25,7 @@ use super::recovery::RECOVERY_TAG;
 use super::store_command::STORE_COMMAND_TAG;
 use super::store_report::STORE_REPORT_TAG;
 use super::tenants::{STATUS, TENANT_RESOURCE, TOPIC_DEFAULTS};
+use super::traffic_report::TRAFFIC_REPORT_TAG;
 use crate::api::ApiKey;
 
 /// One use of a Kafka API that Kafka does not define.
@@ -78,6 +81,18 @@ pub const EXTENSIONS: &[Extension] = &[
         permission: "Permission to read every subject",
     },
     report(
+        "The traffic of a broker's partitions and clients",
+        &[ApiKey::DescribeCluster],
+        TRAFFIC_REPORT_TAG,
+    ),
+    Extension {
+        purpose: "The age of unread records",
+        apis: &[ApiKey::DescribeCluster],
+        direction: Direction::Response,
+        carrier: Carrier::Tag(LAG_AGE_TAG),
+        permission: "READ on each topic",
+    },
+    report(
         "The status of the object store, its backups and restores",
         &[ApiKey::DescribeLogDirs],
         STORE_REPORT_TAG,
@@ -109,6 +124,18 @@ pub const EXTENSIONS: &[Extension] = &[
         &[ApiKey::DescribeLogDirs],
         NETWORK_REPORT_TAG,
     ),
+    report(
+        "The progress of moves, and the groups that have lost records",
+        &[ApiKey::DescribeLogDirs],
+        BACKLOG_REPORT_TAG,
+    ),
+    Extension {
+        purpose: "Whether the balancer may move a partition again",
+        apis: &[ApiKey::AlterPartitionReassignments],
+        direction: Direction::Request,
+        carrier: Carrier::Tag(PLACEMENT_TAG),
+        permission: "ALTER on the cluster",
+    },
     report(
         "Witnesses, and the moves of the balancer",
         &[ApiKey::ListPartitionReassignments],

@@ -14,6 +14,7 @@ use ottla_broker_state::tenants::AdminReach;
 use ottla_metadata::acl::ResourceType;
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::backlog_report::{BACKLOG_REPORT_TAG, BacklogReport};
 use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::MEMORY_REPORT_TAG;
@@ -47,32 +48,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
             ..DescribeLogDirsResponse::default()
         });
     }
-    let mut unknown_tagged_fields = BTreeMap::new();
-    if request
-        .0
-        .unknown_tagged_fields
-        .contains_key(&STORE_REPORT_TAG)
-        && let Some(report) = call.broker.store_report()
-        && let Ok(json) = serde_json::to_vec(&report)
-    {
-        unknown_tagged_fields.insert(STORE_REPORT_TAG, json.into());
-    }
-    if request
-        .0
-        .unknown_tagged_fields
-        .contains_key(&DELAY_REPORT_TAG)
-        && let Some(json) = delay_report(call)
-    {
-        unknown_tagged_fields.insert(DELAY_REPORT_TAG, json.into());
-    }
-    if request
-        .0
-        .unknown_tagged_fields
-        .contains_key(&NETWORK_REPORT_TAG)
-        && let Ok(json) = serde_json::to_vec(&call.broker.peers.network_report())
-    {
-        unknown_tagged_fields.insert(NETWORK_REPORT_TAG, json.into());
-    }
+    let tags = request.0.unknown_tagged_fields.keys();
+    let reports = tags.filter_map(|tag| Some((*tag, broker_report(call, *tag)?.into())));
+    let unknown_tagged_fields = reports.collect();
     let wants_reports = request
         .0
         .unknown_tagged_fields
@@ -114,6 +92,24 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
             ..DescribeLogDirsResponse::default()
         }
     })
+}
+
+/// The report about the whole broker that a tagged field asks for, as JSON.
+fn broker_report(call: RequestContext<'_>, tag: i32) -> Option<Vec<u8>> {
+    let broker = call.broker;
+    match tag {
+        STORE_REPORT_TAG => serde_json::to_vec(&broker.store_report()?).ok(),
+        DELAY_REPORT_TAG => delay_report(call),
+        NETWORK_REPORT_TAG => serde_json::to_vec(&broker.peers.network_report()).ok(),
+        BACKLOG_REPORT_TAG => {
+            let report = BacklogReport {
+                copies: broker.statuses.copies.report(),
+                expired: broker.groups.lag_meter.latest().expired(),
+            };
+            serde_json::to_vec(&report).ok()
+        }
+        _ => None,
+    }
 }
 
 /// The delays that this broker has measured, as JSON.

@@ -1,6 +1,7 @@
 //! AlterPartitionReassignments (KIP-455): moves replicas of partitions to other brokers. The response confirms that the
 //! reassignment was accepted; ListPartitionReassignments returns the ongoing ones.
 
+use ottla_protocol::extensions::placement::{PLACEMENT_TAG, ReplicaChoice};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,10 +34,12 @@ pub(crate) fn handle(
         .with_allow_replication_factor_change(may_change_factor)
         .with_error_message(None);
     let (access, allowed) = call.authorize(Operation::Alter, AclResource::Cluster);
-    let wait_max = if allowed {
-        request_timeout(request.timeout_ms)
-    } else {
-        Err(ErrorCode::ClusterAuthorizationFailed)
+    let choice = request.unknown_tagged_fields.get(&PLACEMENT_TAG);
+    let choice = choice.map_or(Ok(ReplicaChoice::Manual), |it| serde_json::from_slice(it));
+    let checked = match choice {
+        _ if !allowed => Err(ErrorCode::ClusterAuthorizationFailed),
+        Ok(choice) => request_timeout(request.timeout_ms).map(|it| (it, choice)),
+        Err(_) => Err(ErrorCode::InvalidRequest),
     };
     let topics = request.topics.into_iter();
     let partitions: Vec<TargetReplicas> = topics
@@ -50,8 +53,8 @@ pub(crate) fn handle(
             })
         })
         .collect();
-    let wait_max = match wait_max {
-        Ok(wait_max) => wait_max,
+    let (wait_max, choice) = match checked {
+        Ok(checked) => checked,
         Err(code) => return access.now(rejected(response, partitions, code)),
     };
     let metadata = call.broker.metadata.for_request_within(wait_max);
@@ -59,6 +62,7 @@ pub(crate) fn handle(
         partitions: partitions.clone(),
         allow_replication_factor_change: may_change_factor,
         is_growth: false,
+        choice,
         balance_move: None,
     });
     let broker = Arc::clone(call.broker);

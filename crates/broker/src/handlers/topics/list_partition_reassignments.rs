@@ -97,7 +97,10 @@ fn placement(image: &MetadataImage) -> PlacementReport {
                     .or_default()
                     .insert(partition, witness.broker);
             }
-            report.fixed_partitions += usize::from(!placed.is_placed_automatically);
+            if !placed.is_placed_automatically {
+                report.fixed_partitions += 1;
+                report.fixed_topics.insert(topic.name.to_string());
+            }
         }
     }
     moved.sort_by_key(|it| it.0.time_ms);

@@ -1,4 +1,5 @@
 use ottla_protocol::BrokerEpoch;
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use proptest::prelude::*;
 
 use super::*;
@@ -23,6 +24,7 @@ fn alter(
         }],
         allow_replication_factor_change: any_factor,
         is_growth: false,
+        choice: ReplicaChoice::Manual,
         balance_move: None,
     };
     match harness.execute(MetadataInput::AlterReassignments(request)) {
@@ -160,6 +162,7 @@ fn invalid_assignments_are_rejected() {
         }],
         allow_replication_factor_change: true,
         is_growth: false,
+        choice: ReplicaChoice::Manual,
         balance_move: None,
     };
     let reply = harness.execute(MetadataInput::AlterReassignments(elsewhere));

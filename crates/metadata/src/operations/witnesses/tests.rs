@@ -1,5 +1,6 @@
 //! Where witnesses are placed, and what reassignments and lost disks do to them and to replicas.
 
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use uuid::Uuid;
 
 use super::*;
@@ -150,6 +151,7 @@ fn reassign(harness: &mut MetadataHarness, replicas: Option<Vec<NodeId>>) -> Par
         }],
         allow_replication_factor_change: true,
         is_growth: false,
+        choice: ReplicaChoice::Manual,
         balance_move: None,
     }));
     partitions(harness).remove(0)
