@@ -20,7 +20,7 @@ use crate::shell::{self, CommandResult};
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
 /// The simulator's options for its workloads. The help of `--workload` describes them.
-const WORKLOAD_OPTIONS: [&str; 15] = [
+const WORKLOAD_OPTIONS: [&str; 16] = [
     "--workload=groups",
     "--workload=queue",
     "--workload=witness",
@@ -30,6 +30,7 @@ const WORKLOAD_OPTIONS: [&str; 15] = [
     "--workload=recovery",
     "--workload=power",
     "--workload=lasting",
+    "--workload=placement",
     "--workload=jobs",
     "--workload=functions",
     "--workload=captures",
@@ -70,6 +71,7 @@ pub(crate) struct SimArgs {
     /// `lookups`: short runs with lookups of keys in a compacted topic and a tiered one;
     /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks; `power`: short runs
     /// with power cuts while records are only in write-ahead logs; `lasting`: a fault stays while new clients work;
+    /// `placement`: the balancer with a full disk and a broker that never returns;
     /// `jobs`: short runs with delayed records, retries and
     /// expected offsets; `functions`: short runs with a function and a push subscription;
     /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers;

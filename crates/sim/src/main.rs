@@ -23,6 +23,7 @@ fn main() -> std::process::ExitCode {
         ("recovery", RunFocus::Recovery),
         ("power", RunFocus::Power),
         ("lasting", RunFocus::Lasting),
+        ("placement", RunFocus::Placement),
         ("jobs", RunFocus::Jobs),
         ("functions", RunFocus::Functions),
         ("captures", RunFocus::Captures),

@@ -139,8 +139,8 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         set.push("ottla.scrub.interval.ms=2000".to_owned());
         set.push("ottla.scrub.bytes.per.second=100000000".to_owned());
     }
-    if swarm.has_witnesses {
-        // Witnesses purge their logs at these checks.
+    if swarm.has_witnesses || swarm.reassigns_replicas {
+        // Logs are purged at these checks: those of witnesses, and those that are being copied.
         set.push("log.retention.check.interval.ms=5000".to_owned());
     }
     if swarm.has_jobs {

@@ -90,6 +90,8 @@ pub enum RunFocus {
     Power,
     /// A fault that stays while new clients work.
     Lasting,
+    /// The balancer with a full disk and a broker that never returns.
+    Placement,
     /// Delayed records, retries and expected offsets alone, in a short run.
     Jobs,
     /// A function and a push subscription alone, in a short run.
@@ -126,6 +128,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
             RunFocus::Lasting => return recovery::run_lasting_fault(seed),
+            RunFocus::Placement => return recovery::run_placement(seed),
         };
         SimulationRun::new(seed, swarm).execute()
     });

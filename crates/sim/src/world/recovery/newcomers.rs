@@ -30,7 +30,7 @@ pub(super) const CREATING_TEXT: &str = "Operator: topics are created";
 const VALUE: [u8; 2_000] = [b'-'; 2_000];
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
-async fn until<T>(attempt: impl AsyncFn() -> Option<T>) -> T {
+pub(super) async fn until<T>(attempt: impl AsyncFn() -> Option<T>) -> T {
     loop {
         if let Some(done) = attempt().await {
             return done;
@@ -40,7 +40,7 @@ async fn until<T>(attempt: impl AsyncFn() -> Option<T>) -> T {
 }
 
 /// The time limits of requests are the defaults, so that a broker which leaves its clients waiting fails the check.
-async fn connect(hosts: Vec<String>) -> Client {
+pub(super) async fn connect(hosts: Vec<String>) -> Client {
     let defaults = ClientConfig::new(Vec::new());
     let config = ClientConfig {
         request_timeout: defaults.request_timeout,
