@@ -253,7 +253,7 @@ tests:
               runbook: docs/operate/alerts.md#ottlarestoreunfinished
   - interval: 1m
     input_series:
-      - { series: 'ottla_group_lag_seconds{group="g", topic="t", partition="0"}', values: 900+0x30 }
+      - { series: 'ottla_group_lag_seconds{group="g", topic="t", partition="0"}', values: 900+0x19 stale 900+0x9 }
       - { series: 'ottla_group_lag_seconds{group="h", topic="t", partition="0"}', values: 5+0x30 }
     alert_rule_test:
       - { eval_time: 0m, alertname: OttlaGroupLagging }
@@ -264,6 +264,27 @@ tests:
             exp_annotations:
               summary: "Group g is more than ten minutes behind on topic t."
               runbook: docs/operate/alerts.md#ottlagrouplagging
+  - interval: 1m
+    input_series:
+      - { series: 'ottla_group_expired_records{group="g", topic="t"}', values: _x5 100+0x5 }
+      - { series: 'ottla_move_stalled_partitions{instance="a"}', values: 1+0x30 }
+      - { series: 'ottla_move_stalled_partitions{instance="b"}', values: 1+0x5 0+0x24 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaGroupRecordsExpired }
+      - eval_time: 6m
+        alertname: OttlaGroupRecordsExpired
+        exp_alerts:
+          - exp_labels: { severity: critical, group: g, topic: t }
+            exp_annotations:
+              summary: "Records of topic t were deleted before group g had committed them."
+              runbook: docs/operate/alerts.md#ottlagrouprecordsexpired
+      - eval_time: 25m
+        alertname: OttlaMoveStalled
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "New replicas are not gaining on their leaders on a."
+              runbook: docs/operate/alerts.md#ottlamovestalled
   - interval: 1m
     input_series:
       - { series: 'ottla_job_partitions{job_name="a", state="waiting"}', values: 1+0x30 }

@@ -127,12 +127,25 @@ groups:
           summary: "Some partitions have been waiting for their restore from the object store for 30 minutes."
           runbook: docs/operate/alerts.md#ottlarestoreunfinished
       - alert: OttlaGroupLagging
-        expr: max by (job, group, topic) (ottla_group_lag_seconds) > 600
+        expr: max by (job, group, topic) (max_over_time(ottla_group_lag_seconds[2m])) > 600
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} is more than ten minutes behind on topic {{ $labels.topic }}."
           runbook: docs/operate/alerts.md#ottlagrouplagging
+      - alert: OttlaGroupRecordsExpired
+        expr: max by (job, group, topic) (max_over_time(ottla_group_expired_records[2m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Records of topic {{ $labels.topic }} were deleted before group {{ $labels.group }} had committed them."
+          runbook: docs/operate/alerts.md#ottlagrouprecordsexpired
+      - alert: OttlaMoveStalled
+        expr: ottla_move_stalled_partitions > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "New replicas are not gaining on their leaders on {{ $labels.instance }}."
+          runbook: docs/operate/alerts.md#ottlamovestalled
       - alert: OttlaJobStalled
         expr: max by (job, job_name) (ottla_job_partitions{state="waiting"}) > 0 or max by (job, job_name) (ottla_job_late_seconds) > 60
         for: 10m

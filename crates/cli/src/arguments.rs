@@ -12,7 +12,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::commands::{
     acl, apply, backup, capture, cluster, completions, config, consume, dev, doctor, dump,
     function, group, health, job, link, man, partition, perf, plan, produce, profile, push, quota,
-    recover, restore, role, schema, serve, store, tenant, token, topic, transaction, user,
+    recover, restore, role, schema, serve, store, tenant, token, top, topic, transaction, user,
 };
 use crate::help::grouped_by_task;
 use crate::sourced::{Sourced, SourcedParser};
@@ -103,6 +103,7 @@ pub(crate) enum OttlaCommand {
     Store(store::StoreSubcommand),
     Health(health::HealthArgs),
     Doctor(doctor::DoctorArgs),
+    Top(top::TopArgs),
     #[command(subcommand)]
     Plan(plan::PlanCommand),
     Produce(Box<produce::ProduceArgs>),

@@ -9,14 +9,57 @@ const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
 /// In a file each update is a line of its own.
 const FILE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Removes its line from a terminal when it is dropped.
+/// A line that is updated. It is removed from a terminal when this is dropped.
+pub(crate) struct StatusLine {
+    started: Instant,
+    printed: Option<Instant>,
+    is_terminal: bool,
+}
+
+impl StatusLine {
+    pub(crate) fn start() -> Self {
+        StatusLine {
+            started: Instant::now(),
+            printed: None,
+            is_terminal: io::stderr().is_terminal(),
+        }
+    }
+
+    pub(crate) fn is_due(&self) -> bool {
+        let interval = if self.is_terminal {
+            TERMINAL_INTERVAL
+        } else {
+            FILE_INTERVAL
+        };
+        self.printed.unwrap_or(self.started).elapsed() >= interval
+    }
+
+    pub(crate) fn show(&mut self, text: &str) {
+        self.clear();
+        self.printed = Some(Instant::now());
+        let end = if self.is_terminal { "" } else { "\n" };
+        // A failed write is no reason to stop.
+        let _ = write!(io::stderr(), "{text}{end}");
+    }
+
+    pub(crate) fn clear(&self) {
+        if self.is_terminal && self.printed.is_some() {
+            let _ = write!(io::stderr(), "\r\x1b[K");
+        }
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
 pub(crate) struct Countdown {
     work: &'static str,
     total: u64,
     done: u64,
-    started: Instant,
-    printed: Option<Instant>,
-    is_terminal: bool,
+    line: StatusLine,
 }
 
 impl Countdown {
@@ -25,9 +68,7 @@ impl Countdown {
             work,
             total,
             done: 0,
-            started: Instant::now(),
-            printed: None,
-            is_terminal: io::stderr().is_terminal(),
+            line: StatusLine::start(),
         }
     }
 
@@ -37,24 +78,10 @@ impl Countdown {
 
     pub(crate) fn set(&mut self, done: u64) {
         self.done = done.min(self.total);
-        let (interval, before, after) = if self.is_terminal {
-            (TERMINAL_INTERVAL, "\r\x1b[K", "")
-        } else {
-            (FILE_INTERVAL, "", "\n")
-        };
-        if self.printed.unwrap_or(self.started).elapsed() >= interval {
-            self.printed = Some(Instant::now());
-            let text = text(self.work, self.done, self.total, self.started.elapsed());
-            // A failed write is no reason to stop.
-            let _ = write!(io::stderr(), "{before}{text}{after}");
-        }
-    }
-}
-
-impl Drop for Countdown {
-    fn drop(&mut self) {
-        if self.is_terminal && self.printed.is_some() {
-            let _ = write!(io::stderr(), "\r\x1b[K");
+        if self.line.is_due() {
+            let elapsed = self.line.started.elapsed();
+            self.line
+                .show(&text(self.work, self.done, self.total, elapsed));
         }
     }
 }

@@ -35,7 +35,10 @@ const TASKS: [(&str, &[&str]); 8] = [
         "Copy and recover data",
         &["backup", "restore", "link", "store", "recover"],
     ),
-    ("Find problems", &["health", "doctor", "perf", "dump"]),
+    (
+        "Find problems",
+        &["health", "doctor", "top", "perf", "dump"],
+    ),
     (
         "Set up this program",
         &["profile", "completions", "man", "version"],

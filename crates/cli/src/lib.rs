@@ -8,7 +8,8 @@
 //! - [`commands`] has a file or directory for each command.
 //! - [`connect`], [`profiles`] and [`properties`] connect a command to a cluster. [`sourced`] and [`broker_lists`]
 //!   detect a command that could mean two clusters.
-//! - [`survey`], [`topic_configs`], [`own_tenants`] and [`scan`] read the cluster data that several commands need.
+//! - [`survey`], [`layout`], [`balance_configs`], [`topic_configs`], [`own_tenants`] and [`scan`] read the cluster data that
+//!   several commands need.
 //! - [`confirm`] asks before a destructive command, and [`interruption`] handles Ctrl-C.
 //! - [`output`], [`message`](mod@message), [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`] and [`failure`] write data to
 //!   standard output and messages to standard error, and choose the exit code.
@@ -24,6 +25,7 @@
 mod message;
 
 mod arguments;
+mod balance_configs;
 mod broker_lists;
 mod commands;
 mod confirm;
@@ -34,6 +36,7 @@ mod failure;
 mod findings;
 mod help;
 mod interruption;
+mod layout;
 mod log_writer;
 mod logging;
 mod outcomes;

@@ -15,6 +15,7 @@ use ottla_client::admin::{
 };
 use ottla_client::cluster::{ClusterView, PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientConfig, ClientError, TopicPartition};
+use ottla_protocol::extensions::backlog_report::BacklogReport;
 use ottla_protocol::extensions::delay_report::DelayReport;
 use ottla_protocol::extensions::network_report::NetworkReport;
 use ottla_protocol::extensions::placement::PlacementReport;
@@ -26,6 +27,7 @@ use tokio::time::timeout;
 use crate::connect::{ConnectArgs, open_client};
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
+use crate::layout::ClusterLayout;
 
 /// A voter counts as missing when the leader has not heard from it for this long.
 const VOTER_SILENCE_MAX_MS: i64 = 10_000;
@@ -69,6 +71,8 @@ pub(crate) struct ClusterSurvey {
     /// Of the brokers that are not fenced.
     pub(crate) log_dirs: BTreeMap<NodeId, Result<Vec<LogDirDescription>, Unanswered>>,
     pub(crate) reassigning: BTreeSet<TopicPartition>,
+    /// The moves and the groups that are behind, as each broker reports them.
+    pub(crate) backlogs: Vec<BacklogReport>,
     pub(crate) placement: PlacementReport,
     /// The reports of the brokers that have an object store.
     pub(crate) stores: BTreeMap<NodeId, StoreReport>,
@@ -89,6 +93,7 @@ pub(crate) struct TopicLimits {
     pub(crate) retention_ms: Option<u64>,
     pub(crate) retention_bytes: Option<u64>,
     pub(crate) segment_bytes: u64,
+    pub(crate) segment_ms: Option<u64>,
     pub(crate) is_compacted: bool,
     /// Whether the topic is tiered or backed up.
     pub(crate) is_in_store: bool,
@@ -149,6 +154,11 @@ impl SurveyArgs {
             Some((node, self.ask(admin.describe_delays(node)).await.ok()??))
         }));
         let delays = delays.await.into_iter().flatten().collect();
+        let backlogs =
+            join_all(responding.clone().map(|(&node, _)| async move {
+                self.ask(admin.describe_backlog(node)).await.ok()?
+            }));
+        let backlogs = backlogs.await.into_iter().flatten().collect();
         // A fenced broker may be running, but cut off from the others.
         let fenced = cluster.brokers.iter().filter(|it| it.is_fenced);
         let asked = responding.clone().map(|(&node, _)| (node, self.timeout));
@@ -187,6 +197,7 @@ impl SurveyArgs {
             quorum,
             log_dirs,
             stores,
+            backlogs,
             delays,
             networks,
             recoveries,
@@ -253,6 +264,7 @@ impl TopicLimits {
             retention_ms: number("retention.ms").filter(|_| deletes),
             retention_bytes: number("retention.bytes").filter(|_| deletes),
             segment_bytes: number("segment.bytes").unwrap_or(0),
+            segment_ms: number("segment.ms"),
             is_compacted: policy.contains("compact"),
             is_in_store: ["remote.storage.enable", BACKUP]
                 .map(value)
@@ -397,6 +409,21 @@ impl ClusterSurvey {
         }
     }
 
+    /// For plans with brokers that have failed. It leaves out the moves in progress.
+    pub(crate) fn layout(&self) -> ClusterLayout {
+        let log_dirs = self
+            .log_dirs
+            .keys()
+            .map(|it| (*it, self.log_dirs_of(*it).to_vec()));
+        ClusterLayout {
+            brokers: self.cluster.brokers.clone(),
+            topics: self.topics.clone(),
+            moves: Vec::new(),
+            log_dirs: log_dirs.collect(),
+            leaving: self.down(),
+        }
+    }
+
     /// The free space of a broker, if it reports that.
     pub(crate) fn free_bytes(&self, node: NodeId) -> Option<u64> {
         let free = self
@@ -475,6 +502,7 @@ pub(crate) mod testing {
         ClusterSurvey {
             placement: PlacementReport::default(),
             stores: BTreeMap::new(),
+            backlogs: Vec::new(),
             delays: BTreeMap::new(),
             networks: BTreeMap::new(),
             recoveries: BTreeMap::new(),

@@ -143,8 +143,8 @@ mod tests {
         for (line, tip) in [
             ("topic list --dry-run", "has no dry run"),
             (
-                "-b host:1 topik list",
-                "a similar subcommand exists: 'topic'",
+                "-b host:1 clustr describe",
+                "a similar subcommand exists: 'cluster'",
             ),
             (
                 "group reset-offsets g --all-topics --to 0 --dry-run --execute",

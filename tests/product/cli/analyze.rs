@@ -3,7 +3,7 @@
 use ottla_client::ProducerRecord;
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_tests::transactional::TestTransactionalProducer;
-use ottla_tests::{BrokerProcess, Suite};
+use ottla_tests::{BrokerKind, BrokerProcess, Suite};
 use serde_json::{Value, json};
 
 use crate::product::common::records::RecordAccess;
@@ -18,6 +18,10 @@ pub(crate) fn add(suite: &mut Suite) {
         .case(
             "lag_in_seconds_is_the_age_of_the_oldest_record_not_committed",
             seconds,
+        )
+        .case(
+            "an_analysis_compares_the_same_period_in_all_partitions",
+            same_period,
         )
         .case("a_subscription_to_client_metrics_has_configs", subscription);
 }
@@ -77,6 +81,31 @@ fn hot_key(broker: &BrokerProcess) {
     );
 }
 
+/// Partition 0 receives 7 of 10 records, and keeps only as many as the other one.
+fn same_period(broker: &BrokerProcess) {
+    ottla_line(broker, "topic create skewed --partitions 2").succeed();
+    let start_ms = SystemClock::default().now_ms() - 1_000_000;
+    let records = (0..1_000).map(|number| ProducerRecord {
+        topic: "skewed",
+        partition: Some(i32::from(number % 10 >= 7)),
+        timestamp: Some(start_ms + number * 1_000),
+        ..ProducerRecord::default()
+    });
+    RecordAccess::at(&broker.bootstrap()).write(&[], records);
+    ottla_line(broker, "topic trim skewed:0 --before 400 --yes").succeed();
+    for options in ["--all", "--records 100"] {
+        let found = &json_of(broker, &format!("topic analyze skewed {options}"))[0];
+        let rate = found["records_per_second_by_partition"][0].as_f64();
+        assert!(rate.is_some_and(|it| (0.65..0.75).contains(&it)), "{found}");
+        assert!(
+            found["skew"]
+                .as_f64()
+                .is_some_and(|it| (1.35..1.45).contains(&it)),
+            "{found}"
+        );
+    }
+}
+
 fn seconds(broker: &BrokerProcess) {
     let run = |line: &str| ottla_line(broker, line).succeed();
     run("topic create aged --partitions 2");
@@ -98,7 +127,12 @@ fn seconds(broker: &BrokerProcess) {
     run("group reset-offsets aging --topic aged --to 1 --execute");
     let lag = &json_of(broker, "group lag aging --seconds")[0];
     let seconds = lag["lag_seconds"].as_f64().expect("it is known");
-    assert!((7_200.0..10_000.0).contains(&seconds), "{lag}");
+    // Only Ottla knows when the records were written.
+    let expected = match broker.kind() {
+        BrokerKind::Ottla => 0.0..3_600.0,
+        BrokerKind::Kafka => 7_200.0..10_000.0,
+    };
+    assert!(expected.contains(&seconds), "{lag}");
     // All that is left of the other partition is a marker.
     assert_eq!(lag["partitions"][1]["lag_seconds"], 0.0);
     run("group lag aging --seconds").expect_text("LAG  SECONDS");

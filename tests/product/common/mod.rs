@@ -8,3 +8,4 @@ pub(crate) mod records;
 pub(crate) mod run;
 pub(crate) mod tiered_topic;
 pub(crate) mod user_site;
+pub(crate) mod volumes;

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use crate::product::common::job_broker::JobBroker;
 use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error};
+use crate::product::common::volumes::on_volumes;
 
 const QUICK: [(&str, &str); 2] = [
     ("log.retention.check.interval.ms", "200"),
@@ -208,20 +209,11 @@ fn a_tenant_short_of_storage_gives_up_a_backlog_but_no_delayed_record() {
     assert_eq!(broker.values("acme.later").len(), 1);
 }
 
-/// Each broker has a file system of its own with 160 MiB, of which 64 MiB are its reserve and 24 MiB its spare files.
 fn cluster_with_small_disks(mount_point: &TempDir) -> Vec<JobBroker> {
-    let mut settings = QUICK
+    let settings = QUICK
         .iter()
-        .fold(BrokerSettings::quick(), |all, it| all.with(it.0, it.1))
-        .with("ottla.wal.bytes", "0");
-    let at = mount_point.path();
-    let script = format!(
-        "mount -t tmpfs -o size=160m tmpfs '{}' && exec \"$0\" \"$@\"",
-        at.display()
-    );
-    let prefix = ["unshare", "--mount", "--", "sh", "-c", &script];
-    settings.launch.command_prefix = prefix.map(str::to_owned).into();
-    settings.launch.data = Some(at.join("data"));
+        .fold(BrokerSettings::quick(), |all, it| all.with(it.0, it.1));
+    let settings = on_volumes(settings, mount_point.path(), &[160]);
     let cluster = ClusterProcesses::start(3, settings).expect("three brokers form a cluster");
     cluster.into_brokers().into_iter().map(JobBroker).collect()
 }

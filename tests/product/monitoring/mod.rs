@@ -1,6 +1,7 @@
 //! What a broker tells about itself: its metrics in a real Prometheus, with the alerts and the dashboard of
 //! docker/monitoring; slow requests; traces.
 
+mod pipeline;
 mod prometheus;
 mod requests;
 
@@ -11,6 +12,7 @@ pub(crate) fn suite() -> Suite {
         Requirement::Program("promtool"),
         Requirement::Program("prometheus"),
     ]);
+    pipeline::add(&mut suite);
     prometheus::add(&mut suite);
     requests::add(&mut suite);
     suite

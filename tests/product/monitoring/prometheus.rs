@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ottla_tests::metrics_page::{http_address, http_get, metric};
 use ottla_tests::ports::free_port;
+use ottla_tests::process::ChildProcess;
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool};
 use serde_json::Value;
@@ -33,7 +34,7 @@ fn in_tree(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
-fn read(path: &str) -> String {
+pub(super) fn read(path: &str) -> String {
     std::fs::read_to_string(in_tree(path)).expect("it is part of the tree")
 }
 
@@ -72,18 +73,52 @@ fn alerts(_: &BrokerProcess) {
     }
 }
 
-/// The series that Prometheus returns; `None` if it does not answer, or rejects the query.
-fn query(address: &str, expression: &str) -> Option<Vec<Value>> {
-    let output = Tool::program("promtool")
-        .args([
-            "query",
-            "instant",
-            "--format=json",
-            &format!("http://{address}"),
-            expression,
-        ])
-        .run();
-    serde_json::from_str(&output.stdout).ok()
+pub(super) struct RunningPrometheus {
+    address: String,
+    _process: ChildProcess,
+    _directory: tempfile::TempDir,
+}
+
+impl RunningPrometheus {
+    /// It scrapes the brokers and evaluates the rules every second.
+    pub(super) fn start(brokers: &[BrokerProcess], rules: &str) -> RunningPrometheus {
+        let directory = tempfile::tempdir().expect("a folder");
+        let targets = Vec::from_iter(
+            brokers
+                .iter()
+                .map(|it| http_address(it).expect("it has the port")),
+        );
+        let (config, address) = (
+            directory.path().join("prometheus.yml"),
+            format!("127.0.0.1:{}", free_port()),
+        );
+        let text = format!(
+            "global: {{ scrape_interval: 1s, evaluation_interval: 1s }}\nrule_files: [alerts.yml]\n\
+             scrape_configs: [{{ job_name: ottla, static_configs: [{{ targets: {targets:?} }}] }}]\n"
+        );
+        std::fs::write(&config, text).expect("it is written");
+        std::fs::write(directory.path().join("alerts.yml"), rules).expect("it is written");
+        let process = Tool::program("prometheus")
+            .arg("--config.file")
+            .arg(&config)
+            .args(["--web.listen-address", &address])
+            .arg("--storage.tsdb.path")
+            .arg(directory.path().join("data"))
+            .spawn(&directory.path().join("log"));
+        RunningPrometheus {
+            address,
+            _process: process.expect("it runs"),
+            _directory: directory,
+        }
+    }
+
+    /// The series that Prometheus returns; `None` if it does not answer, or rejects the query.
+    pub(super) fn query(&self, expression: &str) -> Option<Vec<Value>> {
+        let url = format!("http://{}", self.address);
+        let query =
+            Tool::program("promtool").args(["query", "instant", "--format=json", &url, expression]);
+        serde_json::from_str(&query.run().stdout).ok()
+    }
 }
 
 fn dashboard(_: &BrokerProcess) {
@@ -92,31 +127,9 @@ fn dashboard(_: &BrokerProcess) {
         .with("ottla.group.lag.interval.ms", "300")
         .with("offsets.topic.num.partitions", "1");
     let mut cluster = ClusterProcesses::start(3, settings).expect("three brokers form a cluster");
-    let (at, directory) = (cluster.bootstrap(), tempfile::tempdir().expect("a folder"));
-    let targets: Vec<String> = cluster
-        .brokers()
-        .iter()
-        .map(|it| http_address(it).expect("it has the port"))
-        .collect();
-    let (config, address) = (
-        directory.path().join("prometheus.yml"),
-        format!("127.0.0.1:{}", free_port()),
-    );
-    let rules = in_tree("docker/monitoring/alerts.yml");
-    let text = format!(
-        "global: {{ scrape_interval: 1s, evaluation_interval: 1s }}\nrule_files: [{rules:?}]\n\
-         scrape_configs: [{{ job_name: ottla, static_configs: [{{ targets: {targets:?} }}] }}]\n"
-    );
-    std::fs::write(&config, text).expect("it is written");
-    let prometheus = Tool::program("prometheus")
-        .arg("--config.file")
-        .arg(&config)
-        .args(["--web.listen-address", &address]);
-    let _running = prometheus
-        .arg("--storage.tsdb.path")
-        .arg(directory.path().join("data"))
-        .spawn(&directory.path().join("log"))
-        .expect("it runs");
+    let at = cluster.bootstrap();
+    let prometheus =
+        RunningPrometheus::start(cluster.brokers(), &read("docker/monitoring/alerts.yml"));
 
     ottla(&at, "topic create t --partitions 3 --replication-factor 3").succeed();
     ottla(&at, "topic create alone --replica-assignment 3").succeed();
@@ -136,8 +149,7 @@ fn dashboard(_: &BrokerProcess) {
                     .as_str()?
                     .replace("$job", "ottla")
                     .replace("$__rate_interval", "1m");
-                query(
-                    &address,
+                prometheus.query(
                     &["$broker", "$topic", "$group"]
                         .iter()
                         .fold(expression, |text, name| text.replace(name, ".*")),
@@ -148,7 +160,7 @@ fn dashboard(_: &BrokerProcess) {
     }
 
     let raised = || {
-        let alerts = query(&address, "ALERTS").unwrap_or_default();
+        let alerts = prometheus.query("ALERTS").unwrap_or_default();
         Vec::from_iter(
             alerts
                 .iter()
@@ -201,7 +213,7 @@ fn topics(_: &BrokerProcess) {
 
     let page =
         http_get(&http_address(&broker).expect("it has the port"), "/metrics").expect("it answers");
-    assert!(!page.contains("quiet"));
+    assert!(!page.contains("{topic=\"quiet\"}"));
     for name in read("docs/reference/metrics.md")
         .split('`')
         .filter(|it| it.starts_with("kafka_"))

@@ -48,6 +48,7 @@ health
 partition move seen --replicas 1
 perf e2e --topic load -n 5 --rate 1000
 plan partitions --rate 20000 --per-consumer 500
+top --interval 100ms
 topic analyze seen
 topic trim seen --before 1 --dry-run
 topic clone seen copy

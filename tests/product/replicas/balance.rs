@@ -33,6 +33,7 @@ pub(crate) fn add(suite: &mut Suite) {
 fn start(interval_ms: &str) -> (ClusterProcesses, String) {
     let settings = BrokerSettings::quick()
         .with("ottla.balance.interval.ms", interval_ms)
+        .with("log.retention.check.interval.ms", "300")
         .with("broker.session.timeout.ms", "2000");
     let cluster = ClusterProcesses::start(3, settings).expect("three brokers form a cluster");
     let at = cluster.bootstrap();
@@ -88,7 +89,7 @@ fn fills_and_empties(_: &BrokerProcess) {
     produce_numbers(&at, "t", 0..2_000);
     ottla_at(&at, "cluster balance --leave 3")
         .fail()
-        .expect_error_text("too few brokers would remain (2) for the replicas of topic t");
+        .expect_error_text("too few other brokers are available to host the replicas of t");
     ottla_at(&at, "cluster balance --leave 9")
         .fail()
         .expect_error_text("broker 9 does not exist");
@@ -125,7 +126,8 @@ fn fills_and_empties(_: &BrokerProcess) {
 
 fn paced(_: &BrokerProcess) {
     let (mut cluster, at) = start("300");
-    ottla_at(&at, "topic create t --partitions 2 --replication-factor 3").succeed();
+    let create = "topic create t --partitions 2 --replication-factor 3 -c segment.bytes=1M -c retention.bytes=4M";
+    ottla_at(&at, create).succeed();
     ottla_at(&at, "perf produce --topic t --records 12000").succeed();
     ottla_at(
         &at,

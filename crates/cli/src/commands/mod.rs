@@ -35,6 +35,7 @@ pub(crate) mod serve;
 pub(crate) mod store;
 pub(crate) mod tenant;
 pub(crate) mod token;
+pub(crate) mod top;
 pub(crate) mod topic;
 pub(crate) mod transaction;
 pub(crate) mod user;

@@ -52,6 +52,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Schema(schema) => as_client(schema.run()),
         OttlaCommand::Health(health) => as_client(health.run()),
         OttlaCommand::Doctor(doctor) => as_client(doctor.run()),
+        OttlaCommand::Top(top) => as_client(top.run()),
         OttlaCommand::Plan(plan) => as_client(plan.run()),
         OttlaCommand::Apply(apply) => as_client(apply.run()),
         OttlaCommand::Backup(backup) => as_client(backup.run()),

@@ -3,32 +3,37 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
+use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource, PartitionReassignment};
 use ottla_client::{Client, ClientError};
+use ottla_metadata::config::{LEAVING_BROKERS, MAINTENANCE_BROKERS};
+use ottla_metadata::operations::PARTITIONS_PER_REQUEST_MAX;
 use ottla_protocol::NodeId;
-use ottla_protocol::extensions::placement::PlacementReport;
+use ottla_protocol::extensions::placement::{PlacementReport, ReplicaChoice};
 use serde::Serialize;
 use serde_json::json;
 
+use crate::balance_configs::{BalanceConfigs, ENABLE, mark};
+use crate::commands::partition::moves::reassign;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
+use crate::findings::some_of;
+use crate::layout::ClusterLayout;
 use crate::output::Output;
 use crate::quantities::counted;
 use crate::{table, timestamps};
 
-const ENABLE: &str = "ottla.balance.enable";
-const LEAVING: &str = "ottla.balance.leaving.brokers";
-
 /// Show the balancer's replica moves and their reasons, pause balancing, or drain a broker
 ///
-/// The cluster spreads replicas and leaders across brokers and racks automatically. The `ottla.balance.*`
-/// settings control how often and how fast replicas move. Change them with `ottla config alter`.
+/// The cluster spreads replicas and leaders across brokers, racks and disks automatically, and rebuilds the replicas
+/// of a broker that has been down for two hours. The `ottla.balance.*` settings control how often and how fast replicas move. Change them with `ottla config alter`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla cluster balance                          show the brokers and the recent moves
   ottla cluster balance --pause
-  ottla cluster balance --leave 3                move all replicas off broker 3")]
+  ottla cluster balance --leave 3                move all replicas off broker 3
+  ottla cluster balance --maintenance 3          wait for broker 3, however long it is down
+  ottla cluster balance --release orders         balance a topic that was assigned manually")]
 pub(crate) struct BalanceArgs {
     /// Pause automatic balancing; replica moves in progress still complete
     #[arg(long, conflicts_with = "resume")]
@@ -46,6 +51,18 @@ pub(crate) struct BalanceArgs {
     #[arg(long, value_name = "NODE", conflicts_with = "leave")]
     stay: Option<i32>,
 
+    /// Mark this broker as under maintenance, so that its replicas are not rebuilt elsewhere while it is down
+    #[arg(long, value_name = "NODE")]
+    maintenance: Option<i32>,
+
+    /// End the maintenance of this broker (undoes --maintenance)
+    #[arg(long, value_name = "NODE", conflicts_with = "maintenance")]
+    end_maintenance: Option<i32>,
+
+    /// Let the balancer move the partitions of these topics, although they were assigned manually
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',')]
+    release: Vec<String>,
+
     /// Print a JSON object
     #[arg(long)]
     json: bool,
@@ -60,13 +77,14 @@ struct BrokerShare {
     leaders: usize,
     witnesses: usize,
     is_leaving: bool,
+    is_under_maintenance: bool,
 }
 
 impl BalanceArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
         let admin = client.admin();
-        let Some(placement) = admin.describe_placement().await? else {
+        let Some(mut placement) = admin.describe_placement().await? else {
             return Err(CommandError::failed(
                 "this cluster does not support automatic balancing: it runs Apache Kafka or \
                  an older version of Ottla",
@@ -76,70 +94,105 @@ impl BalanceArgs {
         let Some(any_broker) = client.view().brokers.keys().copied().next() else {
             return Err(CommandError::failed("no broker is available"));
         };
-        let settings = admin
-            .describe_configs(&ConfigResource::Broker(any_broker), false)
-            .await?;
-        let setting = |name: &str| {
-            settings
-                .iter()
-                .find(|it| it.name == name)
-                .and_then(|it| it.value.as_deref())
-        };
-        let is_enabled = self.resume
-            || !self.pause && setting(ENABLE).is_none_or(|it| !it.eq_ignore_ascii_case("false"));
-        let leaving = setting(LEAVING)
-            .unwrap_or_default()
-            .split(',')
-            .filter_map(|it| it.trim().parse().ok());
-        for node in leaving
-            .chain(self.leave)
-            .filter(|it| Some(*it) != self.stay)
-        {
-            match shares.get_mut(&node) {
-                Some(share) => share.is_leaving = true,
-                None if self.leave == Some(node) => {
-                    return Err(CommandError::failed(format!(
-                        "broker {node} does not exist"
-                    )));
-                }
-                None => {}
-            }
+        let mut configs = BalanceConfigs::read(&client, any_broker).await?;
+        let mut marked = self.leave.iter().chain(&self.maintenance);
+        if let Some(node) = marked.find(|it| !shares.contains_key(it)) {
+            return Err(CommandError::failed(format!(
+                "broker {node} does not exist"
+            )));
         }
+        let changes = self.change(&mut configs);
         if self.leave.is_some() {
-            check_room(&client, &shares).await?;
+            let layout = ClusterLayout::read(&client).await?;
+            let planned = layout.model(|_| false).vacate(&configs.leaving);
+            planned.map_err(|it| layout.explain(it))?;
         }
-        let changes = self.changes();
         if !changes.is_empty() {
             admin
                 .alter_configs(&ConfigResource::AllBrokers, &changes, false)
                 .await?;
         }
+        if !self.release.is_empty() {
+            placement = release(&client, &self.release).await?;
+        }
+        for (node, share) in &mut shares {
+            share.is_leaving = configs.leaving.contains(&NodeId(*node));
+            share.is_under_maintenance = configs.maintenance.contains(&NodeId(*node));
+        }
         let mut output = Output::new();
         if self.json {
             output.json(&json!({
-                "paused": !is_enabled, "brokers": shares, "fixed_partitions": placement.fixed_partitions, "moves": placement.moves,
+                "paused": !configs.is_enabled, "brokers": shares, "fixed_partitions": placement.fixed_partitions,
+                "fixed_topics": placement.fixed_topics, "moves": placement.moves,
             }))?
         } else {
-            output.lines(&lines(is_enabled, &shares, &placement))?
+            output.lines(&lines(configs.is_enabled, &shares, &placement))?
         }
         Ok(output.finish()?)
     }
 
-    fn changes(&self) -> Vec<AlterConfigOp> {
-        let change = |name: &str, operation| AlterConfigOp {
-            name: name.to_owned(),
-            operation,
-        };
-        let switch = (self.pause || self.resume)
-            .then(|| change(ENABLE, ConfigOperation::Set(self.resume.to_string())));
-        let leave = self
-            .leave
-            .map(|node| change(LEAVING, ConfigOperation::Append(node.to_string())));
-        let stay = self
-            .stay
-            .map(|node| change(LEAVING, ConfigOperation::Subtract(node.to_string())));
-        [switch, leave, stay].into_iter().flatten().collect()
+    /// Applies the options to the configs, and returns the same changes for the cluster.
+    fn change(&self, configs: &mut BalanceConfigs) -> Vec<AlterConfigOp> {
+        let mut changes = Vec::new();
+        if self.pause || self.resume {
+            configs.is_enabled = self.resume;
+            changes.push(AlterConfigOp {
+                name: ENABLE.to_owned(),
+                operation: ConfigOperation::Set(self.resume.to_string()),
+            });
+        }
+        for (name, list, added, removed) in [
+            (LEAVING_BROKERS, &mut configs.leaving, self.leave, self.stay),
+            (
+                MAINTENANCE_BROKERS,
+                &mut configs.maintenance,
+                self.maintenance,
+                self.end_maintenance,
+            ),
+        ] {
+            list.extend(added.map(NodeId));
+            list.retain(|it| Some(it.0) != removed);
+            changes.extend(
+                added
+                    .or(removed)
+                    .map(|it| mark(name, NodeId(it), added.is_some())),
+            );
+        }
+        changes
     }
+}
+
+/// Hands the partitions of topics to the balancer. Returns the new placement.
+async fn release(client: &Client, topics: &[String]) -> Result<PlacementReport, CommandError> {
+    let (admin, mut partitions) = (client.admin(), Vec::new());
+    let moves = admin.list_reassignments().await?;
+    for name in topics {
+        if moves.iter().any(|it| it.topic == *name) {
+            return Err(CommandError::failed(format!(
+                "a partition of {name} is being moved: run `ottla partition wait` first"
+            )));
+        }
+        let topic = admin.describe_topic(name).await?;
+        partitions.extend((0..).zip(&topic.partitions).map(|(partition, it)| {
+            PartitionReassignment {
+                topic: name.clone(),
+                partition,
+                replicas: it.replicas.clone(),
+            }
+        }));
+    }
+    for some in partitions.chunks(PARTITIONS_PER_REQUEST_MAX) {
+        reassign(client, some, ReplicaChoice::Released).await?;
+    }
+    let placement = admin.describe_placement().await?.unwrap_or_default();
+    // Release 0.3.0 counts such partitions, but does not name their topics.
+    let is_old = placement.fixed_partitions > 0 && placement.fixed_topics.is_empty();
+    if is_old || topics.iter().any(|it| placement.fixed_topics.contains(it)) {
+        return Err(CommandError::failed(
+            "the controller has not released the topics: upgrade all brokers, and run this command again",
+        ));
+    }
+    Ok(placement)
 }
 
 async fn shares(
@@ -174,29 +227,6 @@ async fn shares(
     Ok(shares)
 }
 
-/// Rejects a plan that cannot be carried out: a broker has at most one replica of a partition.
-async fn check_room(
-    client: &Client,
-    shares: &BTreeMap<i32, BrokerShare>,
-) -> Result<(), CommandError> {
-    let staying = shares.values().filter(|it| !it.is_leaving).count();
-    let topics = client.admin().list_topics().await?;
-    // A partition that is moving lists its old replicas too.
-    let too_wide = topics.iter().find(|topic| {
-        topic
-            .partitions
-            .iter()
-            .all(|it| it.replicas.len() > staying)
-    });
-    too_wide.map_or(Ok(()), |topic| {
-        Err(CommandError::failed(format!(
-            "too few brokers would remain ({staying}) for the replicas of topic {}: add a \
-             broker, or lower the topic's replication factor",
-            topic.name
-        )))
-    })
-}
-
 fn lines(
     is_enabled: bool,
     shares: &BTreeMap<i32, BrokerShare>,
@@ -209,13 +239,15 @@ fn lines(
     }];
     if placement.fixed_partitions > 0 {
         lines.push(format!(
-            "the balancer skips {} assigned manually or by an older version of Ottla; to balance all partitions, \
-             set ottla.balance.all.partitions=true",
-            counted(placement.fixed_partitions, "partition")
+            "the balancer skips {} assigned manually or by an older version of Ottla, in: {}; to balance a topic \
+             again, use --release TOPIC",
+            counted(placement.fixed_partitions, "partition"),
+            some_of(&Vec::from_iter(placement.fixed_topics.iter().cloned()))
         ));
     }
     let brokers = shares.iter().map(|(node, it)| {
         let state = match (it.is_leaving, it.replicas) {
+            (false, _) if it.is_under_maintenance => "under maintenance",
             (false, _) => "",
             (true, 0) => "empty: run `ottla cluster decommission` to unregister this broker",
             (true, _) => "leaving",

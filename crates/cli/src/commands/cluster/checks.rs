@@ -13,7 +13,7 @@ use crate::quantities::{counted, format_bytes};
 use crate::survey::{ClusterSurvey, Unanswered};
 
 /// With less, Ottla accepts no records.
-const FULL_BYTES: u64 = 64 * 1024 * 1024;
+const FULL_BYTES: u64 = ottla_broker_state::limits::DISK_RESERVE_BYTES;
 
 pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
     let brokers = survey.cluster.brokers.len();
@@ -45,6 +45,7 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         quorum(survey),
         Vec::from_iter(voter_racks(survey)),
         partitions(survey),
+        super::backlog_checks::check(survey),
         placement(survey),
         super::disk_checks::check(survey),
         disks(survey),
@@ -245,7 +246,7 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         Note.finding(
             "reassigning",
             format!("a replica reassignment is in progress for {}", count(&moving)),
-            "wait for the reassignment to finish before you stop any of the brokers involved",
+            "`ottla partition moves` shows the progress; wait for the end before you stop any of the brokers involved",
         )
         .about(moving),
     ];
@@ -344,7 +345,7 @@ pub(in crate::commands) fn free_space(
     Some(severity.finding(
         "disk-space",
         format!("{subject} has {} free ({percent:.0} %){effect}", format_bytes(free as f64)),
-        "enlarge the volume, or lower the retention of the topics that `ottla plan capacity` lists first",
+        "enlarge the volume, add a disk or a broker, or lower the retention of the topics that `ottla plan capacity` lists first",
     ))
 }
 

@@ -17,7 +17,7 @@ use crate::output::Output;
 use crate::quantities::{counted, format_bytes};
 use crate::topic_names::fits;
 
-const HEADS: [&str; 10] = [
+const HEADS: [&str; 11] = [
     ">BROKER",
     "ADDRESS",
     "PRINCIPAL",
@@ -28,12 +28,14 @@ const HEADS: [&str; 10] = [
     ">REQUESTS",
     ">RECEIVED",
     ">SENT",
+    ">THROTTLED",
 ];
 
 /// List the client connections of the brokers, those with the most traffic first
 ///
 /// RECEIVED and SENT are the bytes that the broker has received and sent since the connection was opened. IDLE is the
-/// time since its last response. This command needs Ottla brokers.
+/// time since its last response, and THROTTLED the time for which quotas have held it up. For the current rates of users
+/// and client IDs, run `ottla top`. This command needs Ottla brokers.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -124,5 +126,6 @@ fn cells(node: NodeId, connection: &ReportedConnection) -> Vec<String> {
         connection.requests.to_string(),
         format_bytes(connection.request_bytes as f64),
         format_bytes(connection.response_bytes as f64),
+        format_seconds(connection.throttled_ms as f64 / 1000.0),
     ]
 }

@@ -2,22 +2,26 @@
 //!
 //! Each pass starts from the cluster's current state, so that an interrupted run can be repeated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::Client;
-use ottla_client::admin::PartitionReassignment;
+use ottla_client::admin::{ConfigResource, PartitionReassignment};
+use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_metadata::config::LEAVING_BROKERS;
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::reassignment_plan::{PartitionReplicas, TooFewBrokers, plan};
+use crate::balance_configs::mark;
+use crate::commands::partition::moves::reassign;
+use crate::commands::partition::progress::MoveWatch;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
-use crate::countdown::Countdown;
 use crate::failure::CommandError;
+use crate::layout::{ClusterLayout, reassignments};
 use crate::output::Output;
 use crate::quantities::counted;
 
@@ -29,8 +33,9 @@ const MOVING_AT_ONCE_MAX: usize = 50;
 
 /// Move all replicas off a broker and unregister it
 ///
-/// The broker must be running, unless other brokers have replicas of all its partitions. If the command is
-/// interrupted, run it again to continue. When the command finishes, you can stop the broker.
+/// The broker must be running, unless other brokers have replicas of all its partitions. The command fails
+/// before anything moves if the replicas do not fit on the other brokers. If it is interrupted, the broker stays marked as
+/// leaving: run it again to continue, or `ottla cluster balance --stay` to keep the broker. When the command finishes, you can stop the broker.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -70,12 +75,24 @@ impl DecommissionArgs {
         if self.dry_run {
             return Ok(output.finish()?);
         }
-        let partitions = first.to_move.len() + first.moving;
+        let partitions = first.to_move.len() + first.moving.len();
         let count = counted(partitions, "partition");
         let what = format!("move {count} off broker {leaving} and unregister it");
         self.confirm.ask_on_cluster(&client, &what)?;
-        move_all(&client, leaving, partitions).await?;
-        unregister(&client, leaving).await?;
+        // Kafka has no balancer. If the mark is not allowed, the moved partitions must not be left to the balancer.
+        let is_marked = client.admin().describe_placement().await?.is_some()
+            && mark_leaving(&client, leaving, true).await.is_ok();
+        let choice = if is_marked {
+            ReplicaChoice::Planned
+        } else {
+            ReplicaChoice::Manual
+        };
+        move_all(&client, leaving, choice).await?;
+        remove_voter(&client, leaving).await?;
+        if is_marked {
+            mark_leaving(&client, leaving, false).await?;
+        }
+        client.admin().unregister_broker(leaving).await?;
         if self.json {
             output.json(&json!({"node": leaving.0, "moved": partitions, "unregistered": true}))?;
         } else {
@@ -105,79 +122,65 @@ impl DecommissionArgs {
 /// Partitions that the broker still hosts.
 struct RemainingReplicas {
     to_move: Vec<PartitionReassignment>,
-    moving: usize,
+    /// The size of each of those.
+    sizes: Vec<u64>,
+    moving: BTreeSet<TopicPartition>,
     /// Other brokers of the partitions that are moving, which are out of service.
     fenced: BTreeSet<NodeId>,
 }
 
 /// Reads the cluster's state and plans the reassignments that are left.
 async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas, CommandError> {
-    let admin = client.admin();
-    let cluster = admin.describe_cluster().await?;
-    if !cluster.brokers.iter().any(|it| it.broker.id == leaving) {
+    let layout = ClusterLayout::read(client).await?;
+    if !layout.brokers.iter().any(|it| it.broker.id == leaving) {
         return Err(CommandError::failed(format!(
             "broker {leaving} does not exist"
         )));
     }
-    // Read before the topics: a reassignment that completes in between is then seen once more, and not missed.
-    let removing: BTreeMap<(String, i32), Vec<NodeId>> = admin
-        .list_reassignments()
-        .await?
-        .into_iter()
-        .map(|one| ((one.topic, one.partition), one.removing))
-        .collect();
-    let mut kept = Vec::new();
-    let (mut moving, mut fenced) = (0, BTreeSet::new());
-    let is_fenced = |node: &&NodeId| {
-        cluster
-            .brokers
+    let moving = || {
+        layout
+            .moves
             .iter()
-            .any(|it| it.broker.id == **node && it.is_fenced)
+            .filter(|it| it.removing.contains(&leaving))
     };
-    for topic in admin.list_topics().await? {
-        for (number, partition) in (0..).zip(&topic.partitions) {
-            let going = removing.get(&(topic.name.to_string(), number));
-            let goes = |node: &NodeId| going.is_some_and(|going| going.contains(node));
-            if goes(&leaving) {
-                moving += 1;
-                fenced.extend(
-                    partition
-                        .replicas
-                        .iter()
-                        .filter(|node| !goes(node))
-                        .filter(is_fenced),
-                );
-            }
-            kept.push(PartitionReplicas {
-                topic: topic.name.to_string(),
-                partition: number,
-                replicas: partition
-                    .replicas
-                    .iter()
-                    .copied()
-                    .filter(|node| !goes(node))
-                    .collect(),
-            });
-        }
-    }
-    match plan(&kept, &cluster.brokers, leaving) {
-        Ok(to_move) => Ok(RemainingReplicas {
-            to_move,
-            moving,
-            fenced,
-        }),
-        Err(TooFewBrokers(topics)) => Err(CommandError::failed(format!(
-            "too few other brokers are available to host the replicas of {}: add a broker, \
-             or lower the replication factor of these topics",
-            topics.join(", ")
-        ))),
-    }
+    let is_awaited = |node: &NodeId| {
+        moving().any(|it| it.replicas.contains(node) && !it.removing.contains(node))
+    };
+    let fenced = layout.brokers.iter().filter(|it| it.is_fenced);
+    let mut model = layout.model(|_| false);
+    let planned = model
+        .vacate(&[leaving].into())
+        .map_err(|it| layout.explain(it))?;
+    Ok(RemainingReplicas {
+        to_move: reassignments(&model, &planned),
+        sizes: planned
+            .iter()
+            .map(|at| model.partitions()[*at].load.size_bytes)
+            .collect(),
+        moving: moving()
+            .map(|it| TopicPartition::new(&*it.topic, it.partition))
+            .collect(),
+        fenced: fenced.map(|it| it.broker.id).filter(is_awaited).collect(),
+    })
+}
+
+/// Marks the broker as leaving, so that neither the balancer nor a new topic gives it replicas, or removes the mark.
+async fn mark_leaving(client: &Client, node: NodeId, is_leaving: bool) -> Result<(), ClientError> {
+    let change = [mark(LEAVING_BROKERS, node, is_leaving)];
+    let admin = client.admin();
+    admin
+        .alter_configs(&ConfigResource::AllBrokers, &change, false)
+        .await
+        .map(drop)
 }
 
 /// Reassigns partitions until the broker hosts none.
-async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), CommandError> {
-    let mut countdown = Countdown::start("moving partitions", total as u64);
-    let mut reported = BTreeSet::new();
+async fn move_all(
+    client: &Client,
+    leaving: NodeId,
+    choice: ReplicaChoice,
+) -> Result<(), CommandError> {
+    let (mut watch, mut reported) = (MoveWatch::start(), BTreeSet::new());
     loop {
         let remaining = remaining(client, leaving).await?;
         for node in remaining.fenced.difference(&reported) {
@@ -188,28 +191,25 @@ async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), 
             );
         }
         reported = remaining.fenced;
-        let partitions = remaining.to_move.len() + remaining.moving;
-        countdown.set(total.saturating_sub(partitions) as u64);
-        if partitions == 0 {
+        if remaining.to_move.is_empty() && remaining.moving.is_empty() {
             return Ok(());
         }
-        let room = MOVING_AT_ONCE_MAX.saturating_sub(remaining.moving);
+        watch
+            .show(client, &remaining.moving, &remaining.sizes)
+            .await;
+        let room = MOVING_AT_ONCE_MAX.saturating_sub(remaining.moving.len());
         let next = &remaining.to_move[..room.min(remaining.to_move.len())];
-        if !next.is_empty() {
-            for outcome in client.admin().reassign(next).await? {
-                outcome?;
-            }
-        }
+        reassign(client, next, choice).await?;
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Removes the broker from the metadata quorum, if it is a voter, and unregisters it.
-async fn unregister(client: &Client, leaving: NodeId) -> Result<(), CommandError> {
+/// Removes the broker from the metadata quorum, if it is a voter.
+async fn remove_voter(client: &Client, leaving: NodeId) -> Result<(), ClientError> {
     let admin = client.admin();
     let quorum = admin.describe_quorum().await?;
     if let Some(voter) = quorum.voter(leaving) {
         admin.remove_voter(voter).await?;
     }
-    Ok(admin.unregister_broker(leaving).await?)
+    Ok(())
 }

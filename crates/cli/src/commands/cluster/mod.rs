@@ -1,6 +1,6 @@
-//! `ottla cluster`: one file per subcommand, the pure planner of [`decommission`], and the pure [`checks`] of
-//! [`health`].
+//! `ottla cluster`: one file per subcommand, and the pure [`checks`] of [`health`].
 
+mod backlog_checks;
 mod balance;
 pub(super) mod checks;
 mod connections;
@@ -13,7 +13,6 @@ mod health;
 mod leaders;
 mod log_dirs;
 mod network_checks;
-mod reassignment_plan;
 mod recovery_checks;
 mod run;
 mod secret;

@@ -23,10 +23,11 @@ use crate::table;
 /// Lag is the log end offset minus the committed offset. If the group has not committed an offset for a
 /// partition, the lag is shown as - and excluded from the total, and a note says how many records such
 /// partitions hold. For a share group, COMMITTED is the start
-/// offset, and the lag is the number of unfinished records.
+/// offset, and the lag is the number of unfinished records. The lag includes records that were deleted before the group
+/// committed them, and a note gives their number.
 ///
-/// SECONDS is the age of the oldest record that the group has not committed, based on the record's timestamp. It
-/// is shown as - if you do not have permission to read the topic.
+/// SECONDS is the age of the oldest record that the group has not committed, by the brokers' clocks. With Kafka, it
+/// is based on the record's timestamp. It is shown as - if you do not have permission to read the topic.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -131,10 +132,10 @@ impl GroupLagArgs {
             output.line(&line)?;
         }
         output.finish()?;
-        for group in groups
-            .iter()
-            .filter(|it| TotalLag::of(&it.positions).is_partial())
-        {
+        for group in groups.iter().filter(|it| {
+            let total = TotalLag::of(&it.positions);
+            total.is_partial() || total.expired_records > 0
+        }) {
             message!(
                 "the lag of {} is {}",
                 escaped(&group.group),

@@ -12,6 +12,7 @@ pub(super) fn to_json(position: &GroupPosition) -> Value {
         "committed_offset": position.committed,
         "end_offset": position.end,
         "lag": position.lag(),
+        "expired_records": position.expired_records(),
     })
 }
 
@@ -19,6 +20,7 @@ pub(super) fn to_json(position: &GroupPosition) -> Value {
 pub(super) fn add_total(object: &mut Value, positions: &[GroupPosition]) {
     let total = TotalLag::of(positions);
     object["lag"] = json!(total.records);
+    object["expired_records"] = json!(total.expired_records);
     object["lag_is_partial"] = json!(total.is_partial());
     object["uncommitted_partitions"] = json!(total.uncommitted_partitions);
     object["uncommitted_partition_records"] = json!(total.uncommitted_records);
@@ -28,10 +30,16 @@ pub(super) fn add_total(object: &mut Value, positions: &[GroupPosition]) {
 pub(super) fn total_text(positions: &[GroupPosition]) -> String {
     let total = TotalLag::of(positions);
     let records = crate::quantities::counted(total.records, "record");
-    total.omissions().map_or_else(
+    let text = total.omissions().map_or_else(
         || records.clone(),
         |omissions| format!("at least {records}; {omissions}"),
-    )
+    );
+    match total.expired_records {
+        0 => text,
+        expired => {
+            format!("{text}; {expired} records were deleted before the group committed them")
+        }
+    }
 }
 
 /// Topic, partition, committed offset, end and lag, in the columns of [`HEADS`].

@@ -1,9 +1,11 @@
-//! Lag in seconds: the age of the oldest record that a group has not committed.
+//! Lag in seconds: the age of the oldest record that a group has not committed. Ottla's brokers know it by their own
+//! clocks. With Kafka, it comes from the record's timestamp.
 
 use futures::StreamExt;
 use ottla_client::{Client, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::lag::UnreadOffset;
 
 use super::positions::GroupPosition;
 use crate::scan::ScannedBatch;
@@ -17,6 +19,20 @@ pub(super) async fn lags_in_seconds(
     client: &Client,
     positions: &[GroupPosition],
 ) -> Vec<Option<f64>> {
+    let unread = positions.iter().map(|it| UnreadOffset {
+        topic: it.partition.topic.to_string(),
+        partition: it.partition.partition,
+        offset: it
+            .committed
+            .filter(|_| it.lag() > Some(0))
+            .unwrap_or(Offset::NONE),
+    });
+    if let Some(ages) = client.admin().describe_ages(&Vec::from_iter(unread)).await {
+        let age = |(position, age): (&GroupPosition, _)| {
+            if position.lag()? > 0 { age } else { Some(0.0) }
+        };
+        return positions.iter().zip(ages).map(age).collect();
+    }
     let lags = positions.iter().map(|position| async move {
         match position.lag()? {
             ..=0 => Some(0.0),
@@ -25,7 +41,7 @@ pub(super) async fn lags_in_seconds(
                 age(
                     client,
                     &position.partition,
-                    position.committed?,
+                    position.committed.max(position.log_start)?,
                     position.end?,
                 )
                 .await

@@ -1,8 +1,8 @@
-//! `ottla partition`: [`run`] has the subcommands, [`moves`] carries reassignments out, [`throttle`] limits their rate,
-//! and the pure [`replica_plan`] chooses the replicas for another replication factor.
+//! `ottla partition`: [`run`] has the subcommands, [`moves`] carries reassignments out, [`progress`] follows them, and
+//! [`throttle`] limits their rate.
 
 pub(super) mod moves;
-pub(super) mod replica_plan;
+pub(super) mod progress;
 mod run;
 mod throttle;
 

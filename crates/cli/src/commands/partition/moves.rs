@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::Client;
 use ottla_client::admin::{OngoingReassignment, PartitionReassignment};
+use ottla_client::{Client, TopicPartition};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use serde_json::json;
 use tokio::time::sleep;
 
+use super::progress::MoveWatch;
 use super::throttle::Throttle;
-use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::interruption::unless_interrupted;
 use crate::outcomes::report_each;
@@ -74,10 +75,11 @@ impl MoveOptions {
         &self,
         client: &Client,
         moves: &[PartitionReassignment],
+        choice: ReplicaChoice,
     ) -> Result<(), CommandError> {
         let count = counted(moves.len(), "partition");
         if self.no_wait {
-            reassign(client, moves).await?;
+            reassign(client, moves, choice).await?;
             message!("started to move {count}; `ottla partition moves` shows what is left");
             return Ok(());
         }
@@ -88,7 +90,7 @@ impl MoveOptions {
                 throttle.set(client, (rate as u64).max(1)).await?;
             }
             // If some moves are rejected, the others still run.
-            let started = reassign(client, moves).await;
+            let started = reassign(client, moves, choice).await;
             wait_for_moves(client, |it| wanted.contains(&(&*it.topic, it.partition))).await?;
             if let Some(throttle) = &throttle {
                 throttle.remove(client).await?;
@@ -106,35 +108,34 @@ impl MoveOptions {
     }
 }
 
-pub(super) async fn reassign(
+pub(in crate::commands) async fn reassign(
     client: &Client,
     moves: &[PartitionReassignment],
+    choice: ReplicaChoice,
 ) -> Result<(), CommandError> {
     if moves.is_empty() {
         return Ok(());
     }
-    report_each(client.admin().reassign(moves).await?, |()| Ok(()))
+    report_each(
+        client.admin().reassign_as(moves, choice).await?,
+        |()| Ok(()),
+    )
 }
 
 pub(super) async fn wait_for_moves(
     client: &Client,
     is_awaited: impl Fn(&OngoingReassignment) -> bool,
 ) -> Result<(), CommandError> {
-    let mut progress: Option<(usize, Countdown)> = None;
+    let mut watch = MoveWatch::start();
     loop {
-        let left = client
-            .admin()
-            .list_reassignments()
-            .await?
-            .iter()
-            .filter(|it| is_awaited(it))
-            .count();
-        if left == 0 {
+        let ongoing = client.admin().list_reassignments().await?;
+        let awaited = ongoing.iter().filter(|it| is_awaited(it));
+        let left =
+            BTreeSet::from_iter(awaited.map(|it| TopicPartition::new(&*it.topic, it.partition)));
+        if left.is_empty() {
             return Ok(());
         }
-        let (total, countdown) = progress
-            .get_or_insert_with(|| (left, Countdown::start("moving partitions", left as u64)));
-        countdown.set(total.saturating_sub(left) as u64);
+        watch.show(client, &left, &[]).await;
         sleep(POLL_INTERVAL).await;
     }
 }

@@ -6,15 +6,19 @@ use clap::{Args, Subcommand};
 use ottla_client::admin::{OngoingReassignment, PartitionReassignment};
 use ottla_client::{Client, TopicPartition};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::backlog_report::CopyProgress;
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use serde_json::json;
 
 use super::moves::{MoveOptions, node_list, reassign, wait_for_moves};
-use super::throttle;
+use super::{progress, throttle};
 use crate::connect::ConnectArgs;
+use crate::durations::format_seconds;
 use crate::failure::CommandError;
+use crate::layout::{ClusterLayout, disk_of, lacks_room, positions_in};
 use crate::outcomes::report_each;
 use crate::output::Output;
-use crate::quantities::counted;
+use crate::quantities::{counted, format_bytes};
 use crate::selection::{self, TopicSelection, parse_selection};
 
 /// Move partitions to other brokers or log directories, and choose their leaders
@@ -71,7 +75,10 @@ pub(crate) struct MovePartitionArgs {
     connect: ConnectArgs,
 }
 
-/// List the partitions that are being moved
+/// List the partitions that are being moved, with their progress
+///
+/// LEFT is what the slowest new replica has yet to copy, and COPIED/S is its rate in the last 30 seconds. TIME LEFT allows
+/// for the records that are produced meanwhile. A move is stalled if its copy has not gained on the leader in that time.
 #[derive(Args, Debug)]
 pub(crate) struct ListMovesArgs {
     /// Print one JSON object per partition
@@ -169,8 +176,8 @@ impl MovePartitionArgs {
     async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
         let partitions = selection::partitions(&client, &self.partitions).await?;
-        let (view, ongoing) = (client.view(), client.admin().list_reassignments().await?);
-        let brokers = client.admin().describe_cluster().await?.brokers;
+        let layout = ClusterLayout::read(&client).await?;
+        let (view, ongoing, brokers) = (client.view(), &layout.moves, &layout.brokers);
         for (position, id) in self.replicas.iter().enumerate() {
             if self.replicas[..position].contains(id) {
                 return Err(CommandError::Failed(format!(
@@ -188,7 +195,7 @@ impl MovePartitionArgs {
             let all = view
                 .partition(&it.topic, it.partition)
                 .map_or(0, |it| it.replicas.len());
-            let count = all - ongoing_of(&ongoing, it).map_or(0, |it| it.adding.len().min(all));
+            let count = all - ongoing_of(ongoing, it).map_or(0, |it| it.adding.len().min(all));
             if count != self.replicas.len() && !self.change_replication_factor {
                 return Err(CommandError::Failed(format!(
                     "{it} has {}, but --replicas lists {}: list all brokers, or add --change-replication-factor",
@@ -201,11 +208,20 @@ impl MovePartitionArgs {
                 self.replicas.iter().copied().map(NodeId).collect(),
             ));
         }
+        let mut model = layout.model(|it| partitions.contains(it));
+        let named = positions_in(&model, |it| {
+            partitions.contains(&TopicPartition::new(it.topic, it.number))
+        });
+        let replicas = Vec::from_iter(self.replicas.iter().copied().map(NodeId));
+        let planned = model.assign(named.into_iter().map(|at| (at, replicas.clone())));
+        planned.map_err(|it| layout.explain(it))?;
         MoveOptions::print(&moves, self.json)?;
         if self.dry_run {
             return Ok(());
         }
-        self.options.execute(&client, &moves).await
+        self.options
+            .execute(&client, &moves, ReplicaChoice::Manual)
+            .await
     }
 }
 
@@ -217,34 +233,52 @@ impl ListMovesArgs {
             Output::new(),
             Vec::new(),
         );
-        for OngoingReassignment {
-            topic,
-            partition,
-            replicas,
-            adding,
-            removing,
-        } in &moves
-        {
+        let copies = progress::copies(&client).await;
+        for it in &moves {
+            let copy = copies.get(&TopicPartition::new(&*it.topic, it.partition));
             if self.json {
-                output.json(&json!({"topic": topic, "partition": partition, "replicas": replicas, "adding": adding, "removing": removing}))?;
-            } else {
-                rows.push(vec![
-                    topic.clone(),
-                    partition.to_string(),
-                    node_list(replicas),
-                    node_list(adding),
-                    node_list(removing),
-                ]);
+                output.json(&json!({
+                    "topic": it.topic, "partition": it.partition, "replicas": it.replicas, "adding": it.adding,
+                    "removing": it.removing, "remaining_bytes": copy.map(|it| it.remaining_bytes),
+                    "bytes_per_second": copy.map(|it| it.bytes_per_second),
+                    "seconds_left": copy.and_then(|it| it.seconds_left), "is_stalled": copy.map(|it| it.is_stalled),
+                }))?;
+                continue;
             }
+            let time_left = |it: &CopyProgress| {
+                it.is_stalled
+                    .then(|| "stalled".to_owned())
+                    .or(it.seconds_left.map(format_seconds))
+            };
+            let figures = [
+                copy.map(|it| format_bytes(it.remaining_bytes as f64)),
+                copy.map(|it| format_bytes(it.bytes_per_second as f64)),
+                copy.and_then(time_left),
+            ];
+            let mut row = vec![it.topic.clone(), it.partition.to_string()];
+            row.extend([&it.replicas, &it.adding, &it.removing].map(|it| node_list(it)));
+            row.extend(figures.map(|it| it.unwrap_or_else(|| "-".to_owned())));
+            rows.push(row);
         }
         if moves.is_empty() {
             message!("no partition is being moved");
         }
-        output.table(
-            &["TOPIC", ">PARTITION", "REPLICAS", "ADDING", "REMOVING"],
-            &rows,
-        )?;
-        Ok(output.finish()?)
+        let heads = [
+            "TOPIC",
+            ">PARTITION",
+            "REPLICAS",
+            "ADDING",
+            "REMOVING",
+            ">LEFT",
+            ">COPIED/S",
+            ">TIME LEFT",
+        ];
+        output.table(&heads, &rows)?;
+        output.finish()?;
+        if copies.values().any(|it| it.is_stalled) {
+            message!("to let a stalled move finish, {}", progress::STALLED_ADVICE);
+        }
+        Ok(())
     }
 }
 
@@ -274,7 +308,7 @@ impl CancelMovesArgs {
                 .filter(|it| self.all || named.contains(it))
                 .map(|it| reassignment(&it, Vec::new())),
         );
-        reassign(&client, &moves).await?;
+        reassign(&client, &moves, ReplicaChoice::Manual).await?;
         message!("canceled {}", counted(moves.len(), "move"));
         Ok(())
     }
@@ -288,7 +322,7 @@ impl SetLeaderArgs {
         );
         let partitions = selection::partitions(&client, &self.partitions).await?;
         let moves = self.reordered(&client, &partitions).await?;
-        reassign(&client, &moves).await?;
+        reassign(&client, &moves, ReplicaChoice::Manual).await?;
         wait_for_moves(&client, |it| {
             partitions.contains(&TopicPartition::new(&*it.topic, it.partition))
         })
@@ -356,6 +390,7 @@ impl SetLogDirArgs {
                 "broker {broker} has no replica of these partitions"
             )));
         }
+        self.check_room(&client, &partitions).await?;
         for partition in &partitions {
             client
                 .admin()
@@ -367,6 +402,33 @@ impl SetLogDirArgs {
             counted(partitions.len(), "replica")
         );
         Ok(())
+    }
+
+    /// If the directory cannot be described, the request for the move finds the cause.
+    async fn check_room(
+        &self,
+        client: &Client,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<(), CommandError> {
+        let broker = NodeId(self.broker);
+        let described = client
+            .admin()
+            .describe_log_dirs_of(broker, partitions)
+            .await;
+        let (target, others): (Vec<_>, Vec<_>) = described
+            .iter()
+            .flatten()
+            .partition(|it| it.path == self.log_dir);
+        let bytes: u64 = others.iter().flat_map(|it| it.replica_bytes.values()).sum();
+        let room = target.first().and_then(|it| disk_of(it));
+        match room.map(|it| it.room_bytes.saturating_sub_unsigned(bytes)) {
+            Some(left @ ..0) if bytes > 0 => Err(CommandError::Failed(lacks_room(
+                broker,
+                &self.log_dir,
+                left.unsigned_abs(),
+            ))),
+            _ => Ok(()),
+        }
     }
 }
 

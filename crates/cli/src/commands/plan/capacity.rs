@@ -82,14 +82,44 @@ fn require_sizes_and_limits(survey: &ClusterSurvey) -> Result<(), CommandError> 
     }
 }
 
+fn size(bytes: f64) -> String {
+    if bytes.is_finite() {
+        format_bytes(bytes)
+    } else {
+        "no limit".to_owned()
+    }
+}
+
+/// A table of the brokers that have several disks, if there are any.
+fn disk_lines(forecast: &CapacityForecast) -> Vec<String> {
+    let brokers = forecast.brokers.iter().filter(|it| it.disks.len() > 1);
+    let disks = brokers.flat_map(|broker| broker.disks.iter().map(|it| (broker.id, it)));
+    let rows = Vec::from_iter(disks.map(|(id, it)| {
+        vec![
+            id.to_string(),
+            it.path.clone(),
+            size(it.bytes),
+            size(it.bytes_at_retention),
+            it.free_bytes
+                .map_or("-".to_owned(), |bytes| size(bytes as f64)),
+            it.full_in_seconds.map_or("-".to_owned(), format_seconds),
+        ]
+    }));
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let heads = [
+        ">BROKER",
+        "LOG DIRECTORY",
+        ">ON DISK",
+        ">AT RETENTION",
+        ">FREE",
+        ">FULL IN",
+    ];
+    [table::lines(&heads, &rows), vec![String::new()]].concat()
+}
+
 fn lines(forecast: &CapacityForecast) -> Vec<String> {
-    let size = |bytes: f64| {
-        if bytes.is_finite() {
-            format_bytes(bytes)
-        } else {
-            "no limit".to_owned()
-        }
-    };
     let topics = forecast.topics.iter().take(TOPICS_SHOWN_MAX).map(|it| {
         let records = format!("{:.0}", it.records_per_second);
         vec![
@@ -135,6 +165,7 @@ fn lines(forecast: &CapacityForecast) -> Vec<String> {
     ];
     lines.extend(table::lines(&heads, &brokers.collect::<Vec<_>>()));
     lines.push(String::new());
+    lines.extend(disk_lines(forecast));
     let is_endless = forecast
         .topics
         .iter()

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ottla_client::TopicPartition;
+use ottla_client::admin::LogDirDescription;
 use ottla_protocol::NodeId;
 use serde::Serialize;
 
@@ -46,7 +47,18 @@ pub(super) struct BrokerForecast {
     pub(super) bytes: f64,
     pub(super) bytes_at_retention: f64,
     pub(super) free_bytes: Option<u64>,
-    /// `None` if it does not fill up.
+    /// When the first of its disks is full; `None` if none fills up.
+    pub(super) full_in_seconds: Option<f64>,
+    pub(super) disks: Vec<DiskForecast>,
+}
+
+/// A log directory with the logs that it has now.
+#[derive(Debug, Serialize)]
+pub(super) struct DiskForecast {
+    pub(super) path: String,
+    pub(super) bytes: f64,
+    pub(super) bytes_at_retention: f64,
+    pub(super) free_bytes: Option<u64>,
     pub(super) full_in_seconds: Option<f64>,
 }
 
@@ -62,12 +74,13 @@ pub(super) fn forecast(
     loads: &BTreeMap<TopicPartition, PartitionLoad>,
 ) -> CapacityForecast {
     let mut topics: BTreeMap<String, TopicForecast> = BTreeMap::new();
-    let mut brokers: BTreeMap<NodeId, (BrokerForecast, Vec<ReplicaGrowth>)> = survey
+    let mut brokers: BTreeMap<NodeId, BrokerForecast> = survey
         .cluster
         .brokers
         .iter()
         .map(|it| (it.broker.id, Default::default()))
         .collect();
+    let mut growths = BTreeMap::new();
     for (name, partition) in survey.partitions() {
         let bytes = survey.size_bytes(&name) as f64;
         let records_per_second = loads.get(&name).map_or(0.0, |it| it.records_per_second);
@@ -81,29 +94,33 @@ pub(super) fn forecast(
         topic.bytes += bytes * replicas;
         topic.bytes_at_retention += at_retention * replicas;
         for &node in &partition.replicas {
-            let (broker, growths) = brokers.entry(node).or_default();
+            let broker = brokers.entry(node).or_default();
             broker.in_bytes_per_second += rate;
             if partition.leader == Some(node) {
                 broker.replication_out_bytes_per_second += rate * (replicas - 1.0);
             }
             broker.bytes += bytes;
             broker.bytes_at_retention += at_retention;
-            growths.push(ReplicaGrowth {
-                bytes_per_second: rate,
-                bytes: at_retention - bytes,
-            });
         }
+        let growth = ReplicaGrowth {
+            bytes_per_second: rate,
+            bytes: at_retention - bytes,
+        };
+        growths.insert(name, growth);
     }
     let named = |(topic, forecast)| TopicForecast { topic, ..forecast };
     let mut topics: Vec<TopicForecast> = topics.into_iter().map(named).collect();
     topics.sort_by(|one, other| other.bytes_at_retention.total_cmp(&one.bytes_at_retention));
-    let finished = |(node, (broker, growths)): (NodeId, (BrokerForecast, Vec<ReplicaGrowth>))| {
-        let free_bytes = survey.free_bytes(node);
-        let full_in_seconds = free_bytes.and_then(|free| time_to_fill(free as f64, growths));
+    let finished = |(node, broker): (NodeId, BrokerForecast)| {
+        let disks = Vec::from_iter(survey.log_dirs_of(node).iter().map(|it| disk(it, &growths)));
         BrokerForecast {
             id: node.0,
-            free_bytes,
-            full_in_seconds,
+            free_bytes: survey.free_bytes(node),
+            full_in_seconds: disks
+                .iter()
+                .filter_map(|it| it.full_in_seconds)
+                .reduce(f64::min),
+            disks,
             ..broker
         }
     };
@@ -113,6 +130,28 @@ pub(super) fn forecast(
         brokers_needed: brokers_needed(&brokers, replicas_max.unwrap_or(1)),
         topics,
         brokers,
+    }
+}
+
+fn disk(
+    directory: &LogDirDescription,
+    growths: &BTreeMap<TopicPartition, ReplicaGrowth>,
+) -> DiskForecast {
+    let growths = Vec::from_iter(
+        directory
+            .replica_bytes
+            .keys()
+            .filter_map(|it| growths.get(it).copied()),
+    );
+    let bytes = directory.replica_bytes.values().sum::<u64>() as f64;
+    DiskForecast {
+        path: directory.path.clone(),
+        bytes,
+        bytes_at_retention: bytes + growths.iter().map(|it| it.bytes).sum::<f64>(),
+        free_bytes: directory.usable_bytes,
+        full_in_seconds: directory
+            .usable_bytes
+            .and_then(|free| time_to_fill(free as f64, growths)),
     }
 }
 
@@ -127,7 +166,10 @@ fn size_at_retention(bytes: f64, rate: f64, limits: &TopicLimits) -> f64 {
         .retention_bytes
         .map_or(f64::INFINITY, |bytes| bytes as f64);
     // A segment ends when all of it has expired at the latest.
-    let waiting = by_time.min(limits.segment_bytes as f64);
+    let by_age = limits
+        .segment_ms
+        .map_or(f64::INFINITY, |ms| rate * ms as f64 / 1000.0);
+    let waiting = by_time.min(by_age).min(limits.segment_bytes as f64);
     (by_time.min(by_size) + waiting).max(bytes)
 }
 
@@ -206,6 +248,42 @@ mod tests {
         assert_eq!(by_size.brokers[1].full_in_seconds, Some(50.0 * 1024.0));
         // 300 GiB on disks of which 40.8 are used.
         assert_eq!(by_size.brokers_needed, Some(9));
+    }
+
+    #[test]
+    fn an_empty_disk_does_not_delay_the_forecast_of_a_filling_one() {
+        let mut survey = three_brokers(&[&[1]]);
+        let empty = LogDirDescription {
+            usable_bytes: Some(900 * GIB),
+            ..LogDirDescription::default()
+        };
+        survey
+            .log_dirs
+            .get_mut(&NodeId(1))
+            .unwrap()
+            .as_mut()
+            .unwrap()
+            .push(empty);
+        let load = PartitionLoad {
+            records_per_second: 1024.0,
+            records: MIB,
+        };
+        let broker = forecast(&survey, &[(TopicPartition::new("t", 0), load)].into())
+            .brokers
+            .remove(0);
+        assert_eq!(broker.full_in_seconds, Some(50.0 * 1024.0));
+        assert_eq!(broker.disks[1].full_in_seconds, None);
+    }
+
+    #[test]
+    fn a_segment_that_is_closed_by_time_is_smaller() {
+        let limits = TopicLimits {
+            retention_ms: Some(100_000),
+            segment_bytes: GIB,
+            segment_ms: Some(10_000),
+            ..TopicLimits::default()
+        };
+        assert_eq!(size_at_retention(0.0, MIB, &limits), 110.0 * MIB);
     }
 
     #[test]

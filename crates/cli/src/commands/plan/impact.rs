@@ -28,7 +28,7 @@ pub(super) struct FailureImpact {
     pub(super) leaders: BTreeMap<i32, usize>,
     /// What has to be copied to replace the lost replicas.
     pub(super) bytes_to_copy: u64,
-    /// Whether the other brokers are enough for these replicas, and have that much free space.
+    /// Whether the other brokers are enough for these replicas, and have room for each of them.
     pub(super) others_have_room: bool,
     /// Whether the other brokers are too few for the replicas of a partition.
     pub(super) lacks_spare_broker: bool,
@@ -98,9 +98,7 @@ pub(super) fn impact(
             .unwrap_or(left[0]);
         *impact.leaders.entry(leader.0).or_default() += 1;
     }
-    let free: Option<u64> = others.iter().map(|&node| survey.free_bytes(node)).sum();
-    impact.others_have_room =
-        !impact.lacks_spare_broker && free.is_none_or(|free| free >= impact.bytes_to_copy);
+    impact.others_have_room = survey.layout().model(|_| false).vacate(lost).is_ok();
     impact.metadata_has_majority = survey.quorum.as_ref().ok().map(|quorum| {
         let missing = &survey.missing_voters() | lost;
         let left = || {
@@ -262,7 +260,10 @@ mod tests {
         let mut survey = three_brokers(&[&[1]]);
         survey.log_dir_mut(2).usable_bytes = Some(0);
         assert!(without(&survey, &[1]).others_have_room);
-        survey.log_dir_mut(3).usable_bytes = Some(GIB - 1);
+        survey.log_dir_mut(3).usable_bytes = Some(2 * GIB);
+        assert!(!without(&survey, &[1]).others_have_room);
+        // A log cannot be split.
+        survey.log_dir_mut(2).usable_bytes = Some(2 * GIB);
         assert!(!without(&survey, &[1]).others_have_room);
     }
 }

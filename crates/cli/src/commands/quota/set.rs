@@ -1,8 +1,8 @@
 //! `ottla quota set`.
 
 use clap::{ArgGroup, Args};
-use ottla_client::admin::QuotaChange;
-use ottla_metadata::quota::QuotaKey;
+use ottla_client::admin::{EntityQuotas, QuotaChange, QuotaEntityParts};
+use ottla_metadata::quota::{EntityType, QuotaKey};
 use serde_json::json;
 
 use super::entity::{EntityArgs, quotas_of};
@@ -68,6 +68,16 @@ impl SetQuotaArgs {
         admin
             .alter_client_quotas(&entity, &changes, self.dry_run)
             .await?;
+        for (winner, loser, key) in
+            shadowed(&admin.describe_client_quotas().await?, &entity, &changes)
+        {
+            message!(
+                "warning: the {key} of {} has no effect, because that of {} takes precedence; set it for \
+                 --default-user and the client ID together",
+                escaped(&loser.to_string()),
+                escaped(&winner.to_string())
+            );
+        }
         if self.json {
             let quotas = changes.iter().map(|it| (it.key.clone(), json!(it.value)));
             let quotas: serde_json::Map<_, _> = quotas.collect();
@@ -104,4 +114,36 @@ impl SetQuotaArgs {
         });
         changes.collect()
     }
+}
+
+/// The quotas for a client ID alone that a quota of the default user hides, as far as the change concerns either. Each comes
+/// after the entity that hides it.
+fn shadowed<'a>(
+    all: &'a [EntityQuotas],
+    entity: &'a QuotaEntityParts,
+    changes: &'a [QuotaChange],
+) -> Vec<(&'a QuotaEntityParts, &'a QuotaEntityParts, &'a str)> {
+    let part = |it: &'a QuotaEntityParts, kind: EntityType| it.0.get(kind.name());
+    let hides = |winner, loser| {
+        let (own_id, other_id) = (
+            part(winner, EntityType::ClientId),
+            part(loser, EntityType::ClientId),
+        );
+        part(winner, EntityType::User) == Some(&None)
+            && part(loser, EntityType::User).is_none()
+            && other_id.is_some()
+            && own_id.is_none_or(Option::is_none)
+    };
+    let pairs = changes.iter().flat_map(|change| {
+        let others = all.iter().filter(|it| it.values.contains_key(&change.key));
+        others.flat_map(|it| {
+            [
+                (entity, &it.entity, &*change.key),
+                (&it.entity, entity, &*change.key),
+            ]
+        })
+    });
+    pairs
+        .filter(|(winner, loser, _)| hides(*winner, *loser))
+        .collect()
 }

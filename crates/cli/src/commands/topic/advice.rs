@@ -14,7 +14,7 @@ pub(super) fn skew(offsets: &[u64]) -> Option<f64> {
     Some(*most as f64 * offsets.len() as f64 / total)
 }
 
-/// `offsets` are those that each partition spans.
+/// `offsets` are those that each partition has received in the same period.
 pub(super) fn advise(found: &TopicAnalysis, offsets: &[u64]) -> Vec<CheckFinding> {
     let mut advice = Vec::new();
     if found.records < RECORDS_MIN {
@@ -41,7 +41,9 @@ pub(super) fn advise(found: &TopicAnalysis, offsets: &[u64]) -> Vec<CheckFinding
         };
         advice.push(Note.finding(
             "skew",
-            format!("the largest partition has {skew:.1} times the average number of records"),
+            format!(
+                "the busiest partition has received {skew:.1} times the average number of records"
+            ),
             next,
         ));
     }

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use clap::{ArgGroup, Args};
 use ottla_client::Client;
 use ottla_client::admin::{ConfigResource, NewPartitions};
+use ottla_protocol::extensions::placement::ReplicaChoice;
 use serde_json::json;
 
 use crate::commands::partition::moves::MoveOptions;
-use crate::commands::partition::replica_plan::with_replication_factor;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
+use crate::layout::{ClusterLayout, positions_in, reassignments};
 use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::quantities::counted;
@@ -23,8 +24,8 @@ use crate::topic_names::explained;
 /// `ottla topic grow` adds partitions and keeps the order of each key. For a compacted topic with records, the command asks
 /// for confirmation. To change a topic's configs, use `ottla config alter topic`.
 ///
-/// New replicas go to the racks and brokers that have the fewest. When replicas are removed, those that are not in
-/// sync go first, and the command asks for confirmation.
+/// New replicas go to the racks and brokers that have the fewest, and the command fails if they do not fit. When
+/// replicas are removed, those that are not in sync go first, and the command asks for confirmation.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("change").required(true), after_help = "\
 Examples:
@@ -89,9 +90,9 @@ impl AlterTopicArgs {
                 return Err(explained(client, name, error).await.into());
             }
         }
-        if let Some(moving) = admin
-            .list_reassignments()
-            .await?
+        let layout = ClusterLayout::read(client).await?;
+        if let Some(moving) = layout
+            .moves
             .iter()
             .find(|it| self.names.contains(&it.topic))
         {
@@ -100,26 +101,29 @@ impl AlterTopicArgs {
                 moving.topic
             )));
         }
-        let (topics, cluster) = (admin.list_topics().await?, admin.describe_cluster().await?);
-        let moves = with_replication_factor(&topics, &self.names, &cluster.brokers, factor)
-            .map_err(CommandError::Failed)?;
-        if moves.is_empty() {
+        let mut model = layout.model(|_| false);
+        let changing = positions_in(&model, |it| {
+            it.replicas.len() != factor && self.names.iter().any(|name| name == it.topic)
+        });
+        if changing.is_empty() {
             message!("every partition already has {}", counted(factor, "replica"));
             return Ok(());
         }
+        let present = Vec::from_iter(layout.topics.iter().flat_map(|it| &it.partitions));
+        let deletes = changing
+            .iter()
+            .any(|at| present[*at].replicas.len() > factor);
+        let planned = model.change_factor(changing, factor, |at, node| {
+            present[at].in_sync.contains(&node)
+        });
+        let moves = reassignments(&model, &planned.map_err(|it| layout.explain(it))?);
         MoveOptions::print(&moves, self.json)?;
         if self.validate_only {
             return Ok(());
         }
-        let chosen = topics
-            .iter()
-            .filter(|it| self.names.iter().any(|name| *name == *it.name));
-        if chosen
-            .flat_map(|it| &it.partitions)
-            .any(|it| it.replicas.len() > factor)
-        {
+        if deletes {
             message!(
-                "producers with acks=all fail if min.insync.replicas cannot be met with {}",
+                "with {}, a higher min.insync.replicas counts as {factor}, so fewer copies can acknowledge a record",
                 counted(factor, "replica")
             );
             self.confirm.ask_on_cluster(
@@ -127,7 +131,9 @@ impl AlterTopicArgs {
                 &format!("delete replicas of {}", self.names.join(", ")),
             )?;
         }
-        self.options.execute(client, &moves).await
+        self.options
+            .execute(client, &moves, ReplicaChoice::Planned)
+            .await
     }
 
     /// Asks before keys of a compacted topic move. Returns the number of partitions of each topic that can be described.

@@ -5,9 +5,11 @@ use ottla_protocol::Offset;
 use serde_json::json;
 
 use super::advice::{advise, skew};
+use super::period::common_period;
 use super::statistics::{RecordStatistics, SizePercentiles, TopicAnalysis};
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
+use crate::durations::format_seconds;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -17,7 +19,7 @@ use crate::{findings, table};
 
 /// Read a topic's newest records, and show their sizes, keys, skew and compression
 ///
-/// Partitions are sampled in proportion to their number of records, in whole batches. The command reads only
+/// All partitions are sampled over the same period, by their timestamps and in whole batches. The command reads only
 /// committed records and does not join a consumer group.
 #[derive(Args, Debug)]
 #[command(after_help = "\
@@ -62,9 +64,16 @@ impl AnalyzeTopicArgs {
         )
         .await?;
         let offsets: Vec<u64> = ranges.values().map(scan::span).collect();
+        let wanted = if self.all { u64::MAX } else { self.records };
+        let period = Box::pin(common_period(&client, &ranges, wanted)).await;
+        let (recent, seconds) = period.map_or((ranges.clone(), 0.0), |it| (it.ranges, it.seconds));
+        let received: Vec<u64> = recent.values().map(scan::span).collect();
         if !self.all {
+            ranges = recent;
             keep_newest(&mut ranges, self.records);
         }
+        let rates =
+            (seconds > 0.0).then(|| Vec::from_iter(received.iter().map(|it| *it as f64 / seconds)));
         let mut countdown = Countdown::start("reading", ranges.values().map(scan::span).sum());
         let firsts: Vec<Offset> = ranges.values().map(|range| range.start).collect();
         let mut statistics = RecordStatistics::new();
@@ -79,18 +88,25 @@ impl AnalyzeTopicArgs {
         scan::scan(&client, ranges, &mut countdown, visit).await?;
         drop(countdown);
         let found = statistics.finish();
-        let advice = advise(&found, &offsets);
+        let advice = advise(&found, &received);
         let mut output = Output::new();
         if self.json {
             let mut object = json!(found);
             object["topic"] = json!(self.topic);
             object["read_from"] = json!(firsts);
             object["offsets_by_partition"] = json!(offsets);
-            object["skew"] = json!(skew(&offsets));
+            object["records_per_second_by_partition"] = json!(rates);
+            object["skew"] = json!(skew(&received));
             object["findings"] = json!(advice);
             output.json(&object)?;
         } else {
-            output.lines(&lines(&self.topic, &found, &offsets))?;
+            output.lines(&lines(
+                &self.topic,
+                &found,
+                offsets.iter().sum(),
+                &received,
+                seconds,
+            ))?;
             output.lines(&findings::lines(&advice))?;
         }
         Ok(output.finish()?)
@@ -107,7 +123,14 @@ fn keep_newest(ranges: &mut OffsetRanges, records: u64) {
     }
 }
 
-fn lines(topic: &str, found: &TopicAnalysis, offsets: &[u64]) -> Vec<String> {
+/// `offsets` are those of each partition in a period of so many seconds, and `stored` is the number of all offsets.
+fn lines(
+    topic: &str,
+    found: &TopicAnalysis,
+    stored: u64,
+    offsets: &[u64],
+    seconds: f64,
+) -> Vec<String> {
     let Some(skew) = skew(offsets).filter(|_| found.records > 0) else {
         return vec![format!("{topic} has no records")];
     };
@@ -118,15 +141,23 @@ fn lines(topic: &str, found: &TopicAnalysis, offsets: &[u64]) -> Vec<String> {
         .rev()
         .max_by_key(|(_, it)| **it)
         .unwrap_or((0, &0));
+    let rate = if seconds > 0.0 {
+        format!(
+            " in {} ({:.0} a second)",
+            format_seconds(seconds),
+            *most as f64 / seconds
+        )
+    } else {
+        String::new()
+    };
     let codecs: Vec<&str> = found.codecs.keys().copied().collect();
     let mut lines = vec![
         format!(
-            "{topic}: {} read, of at most {}",
+            "{topic}: {} read, of at most {stored}",
             counted(found.records, "record"),
-            offsets.iter().sum::<u64>()
         ),
         format!(
-            "  partitions   {}; the largest is partition {fullest} with {}, \
+            "  partitions   {}; the busiest is partition {fullest} with {}{rate}, \
              {skew:.1} times the average",
             offsets.len(),
             counted(*most, "offset")

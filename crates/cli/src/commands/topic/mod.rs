@@ -9,6 +9,7 @@ mod delete;
 mod describe;
 mod grow;
 mod list;
+mod period;
 mod run;
 mod sizes;
 mod statistics;
