@@ -1,11 +1,13 @@
 //! The records of a partition that were deleted before a group had committed them. Pure.
 //!
 //! A consumer that finds its records gone skips to the log start, and soon commits a later offset. That can happen between two
-//! measurements, and is then recognized by a step that is far larger than the one before. A loss stays on show for a while, so
-//! that a scrape finds it.
+//! measurements, and is then recognized by a step that is far larger than the one before. An application that deletes what it has
+//! committed, as Kafka Streams does, must not look like that. A loss stays on show for a while, so that a scrape finds it.
 
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lag::expired_records;
+
+use super::log_probes::ProbedLog;
 
 const SHOWN_FOR_MS: i64 = 300_000;
 
@@ -21,26 +23,27 @@ pub(super) struct ExpiryWatch {
 }
 
 impl ExpiryWatch {
-    /// `log` is the log start offset and the high watermark.
     pub(super) fn next(
         before: Option<&ExpiryWatch>,
         committed: Offset,
-        log: (Offset, Offset),
+        log: &ProbedLog,
         now_ms: i64,
     ) -> ExpiryWatch {
-        let skipped = before.and_then(|it| {
-            let read_at_most = it.committed + it.step?.max(0).saturating_mul(2);
-            Some(expired_records(read_at_most, log.0.min(it.high_watermark)))
+        let may_have_skipped = log.has_retention && committed > log.start;
+        let skipped = before.filter(|_| may_have_skipped).and_then(|it| {
+            let read_at_most = it.step.filter(|step| *step > 0)?.saturating_mul(2);
+            let unread = Offset(it.committed.0.saturating_add(read_at_most));
+            Some(expired_records(unread, log.start.min(it.high_watermark)))
         });
         let shown = before.filter(|it| now_ms - it.expired_ms < SHOWN_FOR_MS);
         let (expired_records, expired_ms) =
-            match expired_records(committed, log.0).max(skipped.unwrap_or(0)) {
+            match expired_records(committed, log.start).max(skipped.unwrap_or(0)) {
                 0 => shown.map_or((0, 0), |it| (it.expired_records, it.expired_ms)),
                 records => (records, now_ms),
             };
         ExpiryWatch {
             committed,
-            high_watermark: log.1,
+            high_watermark: log.high_watermark,
             step: before.map(|it| committed.saturating_sub(it.committed)),
             expired_records,
             expired_ms,
@@ -56,7 +59,12 @@ mod tests {
     fn expired(measurements: &[(i64, i64, i64)]) -> Vec<i64> {
         let mut watch = None;
         let next = |(at, (committed, start, end)): (i64, &(i64, i64, i64))| {
-            let log = (Offset(*start), Offset(*end));
+            let log = &ProbedLog {
+                start: Offset(*start),
+                high_watermark: Offset(*end),
+                written_ms: None,
+                has_retention: true,
+            };
             let next = ExpiryWatch::next(watch.as_ref(), Offset(*committed), log, at * 100_000);
             watch.insert(next).expired_records
         };
@@ -91,6 +99,11 @@ mod tests {
         assert_eq!(expired(&[(0, 0, 0), (0, 0, 0), (500, 500, 500)]), [0; 3]);
         assert_eq!(
             expired(&[(0, 0, 900), (300, 0, 900), (600, 500, 900)]),
+            [0; 3]
+        );
+        // The application deletes what it has committed.
+        assert_eq!(
+            expired(&[(0, 0, 900), (10, 0, 900), (900, 900, 900)]),
             [0; 3]
         );
         // Only a transaction marker was left.

@@ -173,8 +173,7 @@ impl LagMeter {
         let mut watches = self.expiry.lock();
         let before = std::mem::take(&mut *watches);
         for (lag, id) in lags {
-            let (key, log) = ((Arc::clone(&lag.group), id.0, id.1), logs[id]);
-            let log = (log.start, log.high_watermark);
+            let (key, log) = ((Arc::clone(&lag.group), id.0, id.1), &logs[id]);
             let watch = ExpiryWatch::next(before.get(&key), lag.committed, log, now_ms);
             lag.expired_records = watch.expired_records;
             watches.insert(key, watch);

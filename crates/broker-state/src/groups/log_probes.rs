@@ -41,6 +41,9 @@ pub(crate) struct ProbedLog {
     pub(super) start: Offset,
     pub(super) high_watermark: Offset,
     pub(super) written_ms: Option<i64>,
+    /// Whether the topic has a retention limit. Release 0.3.0 does not say.
+    #[serde(default)]
+    pub(super) has_retention: bool,
 }
 
 pub(crate) struct LogProber {
@@ -134,10 +137,8 @@ impl LogProber {
         let (partitions, times) = (Arc::clone(&self.partitions), Arc::clone(&self.times));
         let now_ms = self.clock.now_ms();
         let probe = move |probe: LogProbe| {
-            let log = partitions
-                .find(probe.topic_id, probe.partition)
-                .ok()?
-                .partition;
+            let replica = partitions.find(probe.topic_id, probe.partition).ok()?;
+            let (log, config) = (replica.partition, replica.settings.log_config());
             let watermarks = log.watermarks();
             let written_ms = probe.unread.and_then(|unread| {
                 let known = times
@@ -152,6 +153,7 @@ impl LogProber {
                 start: watermarks.log_start_offset,
                 high_watermark: watermarks.high_watermark,
                 written_ms,
+                has_retention: config.retention_ms.is_some() || config.retention_bytes.is_some(),
             })
         };
         blocking(move || probes.into_iter().map(probe).collect())

@@ -53,7 +53,7 @@ fn run_with(site: &mut Site, hosts: &[String]) -> Outcome {
     let shift = 1 + site.random.below(BROKERS as u64 - 1) as i32;
     let settled = wait_until_at_rest(hosts.to_vec(), NodeId::NONE, Duration::ZERO);
     site.run("the first moves end", settled)?;
-    // A move that somebody else has begun waits for its brokers, so those that will fail get no new replica from it.
+    // A manual move would wait for a broker that has failed, so it ends before the faults.
     if site.random.chance(1, 2) {
         let moving = newcomers::shift_replicas(hosts.to_vec(), &[EXPIRING, TOPIC], shift);
         site.run("a manual move begins", moving)?;
