@@ -276,9 +276,11 @@ impl ConnectArgs {
 /// Connects to the cluster that the settings name, and warns if its advertised addresses do not work.
 pub(crate) async fn open_client(config: ClientConfig) -> Result<Client, ClientError> {
     let (client, problem) = Box::pin(Client::connect_to_named(config)).await?;
+    let warn = |text: &str| message!("warning: {}", escaped(text));
     if let Some(problem) = problem {
-        message!("warning: {}", escaped(&problem.to_string()));
+        warn(&problem.to_string());
     }
+    client.warn_of_unreachable_brokers(warn);
     Ok(client)
 }
 

@@ -42,6 +42,7 @@ mod logging;
 mod outcomes;
 mod output;
 mod own_tenants;
+mod permissions;
 mod principals;
 mod profiles;
 mod program;

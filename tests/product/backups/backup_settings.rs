@@ -155,6 +155,8 @@ fn schemas_are_restored_from_and_to_the_right_registry() {
         .expect_error_text("the schemas cannot be restored");
     let restore = format!("restore --registry {}", new.address);
     run(target, &restore).arg("--dry-run").succeed();
+    let configured = format!("restore --dry-run -X schema.registry.url={}", new.address);
+    run(target, &configured).succeed();
     assert_eq!(new.get("/subjects"), json!([]));
     run(target, &restore)
         .succeed()

@@ -2,9 +2,9 @@
 
 use ottla_tests::metrics_page::{http_address, http_get};
 use ottla_tests::ports::free_port;
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, wait};
 
-use crate::product::common::run::{create_topic_with, ottla_at, ottla_line, own_broker};
+use crate::product::common::run::{SETTLED_WITHIN, create_topic_with, ottla_at, ottla_line, own_broker};
 
 /// Each of these needs a broker at its advertised address.
 const COMMANDS: [&str; 7] = [
@@ -37,6 +37,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "an_advertised_address_that_nothing_listens_on_is_explained",
         unreachable,
+    );
+    suite.standalone(
+        "one_unreachable_broker_is_named_and_fails_a_read_with_a_timeout",
+        one_unreachable,
     );
     suite.case("the_http_port_is_recognized", http_port);
 }
@@ -72,6 +76,8 @@ fn decoy() {
             .expect_error_text("leads to another broker")
             .expect_error_text("advertised.listeners");
     }
+    let health = ottla_at(&address, "health").succeed();
+    health.expect_error_text("leads to another broker");
     assert_eq!(requests(&decoy), before);
     let read = ottla_line(&decoy, "consume t --from earliest --exit-at-end");
     read.succeed().expect_lines(&["kept"]);
@@ -99,6 +105,31 @@ fn unreachable() {
     let health = ottla_at(&address, "cluster health").fail();
     health.expect_text(&explanation);
     assert!(!health.stdout.contains("recover"), "{health}");
+}
+
+fn one_unreachable() {
+    let mut cluster = ClusterProcesses::start(3, BrokerSettings::quick()).expect("the cluster starts");
+    let at = cluster.brokers()[0].bootstrap();
+    ottla_at(&at, "topic create t --replica-assignment 1,3").succeed();
+    for partition in 0..2 {
+        ottla_at(
+            &at,
+            &format!("produce t -p {partition} --value {partition}"),
+        )
+        .succeed();
+    }
+    let lost = format!("127.0.0.1:{}", free_port());
+    let third = &mut cluster.brokers()[2];
+    third.set_config("advertised.listeners", &format!("PLAINTEXT://{lost}"));
+    third.restart().expect("the broker starts again");
+    wait::until("the partition has a leader", SETTLED_WITHIN, || {
+        let read = ottla_at(&at, "consume t -p 1 --timeout 1ms").fail();
+        read.stderr.contains(&lost).then_some(())
+    });
+    let read = ottla_at(&at, "consume t --from earliest --timeout 6s").fail();
+    read.expect_lines(&["0"]);
+    read.expect_error_text(&format!("waiting for a connection to the broker at {lost}"))
+        .expect_error_text("records of t-1 may be missing");
 }
 
 fn http_port(broker: &BrokerProcess) {

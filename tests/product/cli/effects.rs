@@ -43,6 +43,14 @@ fn values(broker: &BrokerProcess) {
         .expect_error_text("0 changes made");
 }
 
+/// A dry run of `ottla apply` with the definition of one topic.
+fn applied(broker: &BrokerProcess, topic: &str) -> ottla_tests::ToolOutput {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("topic.toml");
+    std::fs::write(&file, format!("[[topic]]\n{topic}\n")).unwrap();
+    ottla_line(broker, "apply --dry-run").arg(file).succeed()
+}
+
 fn retention(broker: &BrokerProcess) {
     ottla_line(broker, "topic create expiring --config retention.ms=-1").succeed();
     let old = r#"{"value": "a", "timestamp": 1000}"#;
@@ -73,6 +81,7 @@ fn retention(broker: &BrokerProcess) {
         alter("--unset retention.ms"),
         "-1 (no limit) -> 604800000 (7 days)",
     );
+    applied(broker, "name = 'expiring'").expect_error_text("delete existing records of expiring");
     alter("--set retention.bytes=1G").succeed();
     alter("--set retention.ms=1d --yes").succeed();
 }
@@ -92,6 +101,7 @@ fn partitions(broker: &BrokerProcess) {
         .succeed()
         .expect_error_text("most keys move");
     expect_usage_error(alter("-p 3"), "use --yes");
+    applied(broker, "name = 'rekeyed'\npartitions = 3").expect_error_text("most keys move");
     alter("-p 3 --yes")
         .succeed()
         .expect_error_text("instead of 2");
@@ -105,6 +115,10 @@ fn mistakes(broker: &BrokerProcess) {
         (
             "partition move unmoved:0 -r 9 --dry-run",
             "broker 9 does not exist",
+        ),
+        (
+            "group delete-offsets missing --topic unmoved --dry-run",
+            "GROUP_ID_NOT_FOUND",
         ),
         ("function delete missing --dry-run", "does not exist"),
     ] {

@@ -274,8 +274,22 @@ fn rejections(shared: &BrokerProcess) {
         "describe,describe-configs",
     ];
     broker.admin(&may_see).arg("--cluster").succeed();
-    broker.wait_for_success("ann", &password, &["user", "list"]);
+    broker.admin(&["topic", "create", "t"]).succeed();
+    broker.admin(&["produce", "t", "--value", "a"]).succeed();
+    broker.admin(&may_see).args(["-t", "t"]).succeed();
+    broker.wait_for_success("ann", &password, &["topic", "describe", "t"]);
     for (line, right) in [
+        ("topic delete t --dry-run", "DELETE on topic t"),
+        (
+            "topic trim t --before latest --dry-run",
+            "DELETE on topic t",
+        ),
+        ("group delete g --dry-run", "DELETE on group g"),
+        ("user create bob --dry-run", "ALTER on the cluster"),
+        (
+            "acl create --allow ann -o read -t x --dry-run",
+            "ALTER on the cluster",
+        ),
         ("user create bob", "ALTER on the cluster"),
         (
             "acl create --allow ann -o read -t x",

@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::connect::{ConnectArgs, open_client};
 use crate::durations::parse_duration;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 
@@ -98,7 +99,10 @@ impl HealthArgs {
         if self.http.is_none() {
             // The broker is healthy, but its clients may need the warning about its advertised address.
             let left = self.timeout.saturating_sub(begun.elapsed());
-            let _ = tokio::time::timeout(left, open_client(self.connect.settings()?)).await;
+            let opened = tokio::time::timeout(left, open_client(self.connect.settings()?));
+            if let Ok(Err(error)) = opened.await {
+                message!("warning: {}", escaped(&error.to_string()));
+            }
         }
         Ok(printed?)
     }

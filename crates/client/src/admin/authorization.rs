@@ -21,7 +21,7 @@ pub(super) fn check(
             Some(format!("permission denied: you need {needed}"))
         }
         ErrorCode::SecurityDisabled => {
-            Some("ACLs are not enabled: set authorizer.class.name on the brokers".to_owned())
+            Some("ACLs are not enabled: set authorizer.class.name to org.apache.kafka.metadata.authorizer.StandardAuthorizer on the brokers".to_owned())
         }
         ErrorCode::DelegationTokenAuthDisabled => {
             Some("delegation tokens are not enabled: set delegation.token.secret.key on the brokers".to_owned())

@@ -105,6 +105,31 @@ impl fmt::Display for ConfigEffect {
     }
 }
 
+/// A topic with records that is to get more partitions. Its text is a warning.
+pub struct MovingKeys {
+    topic: String,
+    /// It is also true if that cannot be found out.
+    pub is_compacted: bool,
+}
+
+impl fmt::Display for MovingKeys {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = &self.topic;
+        if self.is_compacted {
+            write!(
+                formatter,
+                "topic {name} has records, and is compacted or its configs cannot be read: most keys move to another \
+                 partition, and compaction does not remove their old values"
+            )
+        } else {
+            write!(
+                formatter,
+                "most keys of topic {name} move to another partition; `ottla topic grow` keeps their order"
+            )
+        }
+    }
+}
+
 fn items(list: &str) -> Vec<&str> {
     Vec::from_iter(list.split(',').map(str::trim).filter(|it| !it.is_empty()))
 }
@@ -193,8 +218,40 @@ impl Admin<'_> {
         })
     }
 
-    /// The topics that have records which the new configs let the brokers delete at once.
-    pub async fn topics_losing_records(
+    /// A warning if the new configs let the brokers delete records at once.
+    pub async fn loss_warning(
+        &self,
+        resource: &ConfigResource,
+        effects: &[ConfigEffect],
+        now_ms: i64,
+    ) -> Option<String> {
+        let topics = match self.topics_losing_records(resource, effects, now_ms).await {
+            Ok(topics) if topics.is_empty() => return None,
+            Ok(topics) => topics.join(", "),
+            Err(error) => format!("topics that could not be checked ({error})"),
+        };
+        Some(format!(
+            "the new values let the brokers delete existing records of {topics}"
+        ))
+    }
+
+    /// What more partitions would do to the keys of a topic; `None` if it has no records.
+    pub async fn moving_keys(&self, topic: &TopicMetadata) -> Option<MovingKeys> {
+        if !self.has_records(topic).await {
+            return None;
+        }
+        let topic = topic.name.to_string();
+        let resource = ConfigResource::Topic(topic.clone());
+        let configs = self.describe_configs(&resource, false).await;
+        let policy = configs.iter().flatten().find(|it| it.name == POLICY);
+        let policy = policy.and_then(|it| it.value.as_ref());
+        Some(MovingKeys {
+            topic,
+            is_compacted: policy.is_none_or(|it| it.contains("compact")),
+        })
+    }
+
+    async fn topics_losing_records(
         &self,
         resource: &ConfigResource,
         effects: &[ConfigEffect],
@@ -259,7 +316,7 @@ impl Admin<'_> {
     }
 
     /// It is also true if that cannot be found out.
-    pub async fn has_records(&self, topic: &TopicMetadata) -> bool {
+    async fn has_records(&self, topic: &TopicMetadata) -> bool {
         self.has_records_before(topic, OffsetSpec::Latest).await
     }
 

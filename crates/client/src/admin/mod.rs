@@ -69,7 +69,7 @@ pub use acls::{AclBinding, AclBindingFilter};
 pub(crate) use batches::whole_batches;
 pub use batches::{AppendFailure, ReadBatches, TransactionOutcome};
 pub use cluster::{ClusterDescription, DescribedBroker};
-pub use config_effects::ConfigEffect;
+pub use config_effects::{ConfigEffect, MovingKeys};
 pub use configs::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource, ConfigSynonym,
 };

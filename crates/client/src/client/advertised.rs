@@ -1,9 +1,10 @@
 //! Notices advertised addresses that do not lead to the cluster, which is the usual mistake with a container's ports.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::select_ok;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Client;
 use crate::Address;
@@ -14,7 +15,73 @@ use crate::wire::messages::MetadataRequest;
 /// A broker has this long to respond at its advertised address, or three times as long as the bootstrap server took.
 const PATIENCE_MIN: Duration = Duration::from_secs(3);
 
+/// The brokers that have not accepted a connection since the last attempt began. It holds only addresses of the metadata.
+#[derive(Default)]
+pub(super) struct Outages {
+    warn: Option<fn(&str)>,
+    /// When to warn of each, or `None` after the warning.
+    deadlines: BTreeMap<Address, Option<Instant>>,
+}
+
 impl Client {
+    /// Calls `warn` once for each broker that a request has waited a few seconds to connect to.
+    pub fn warn_of_unreachable_brokers(&self, warn: fn(&str)) {
+        self.outages().lock().warn = Some(warn);
+    }
+
+    async fn watch_opening(
+        &self,
+        address: &Address,
+        opening: impl Future<Output = Result<BrokerConnection, ConnectionError>>,
+    ) -> Result<BrokerConnection, ConnectionError> {
+        let mut opening = std::pin::pin!(opening);
+        let opened = match self.warning_deadline(address) {
+            None => opening.await,
+            Some(deadline) => match timeout_at(deadline, &mut opening).await {
+                Ok(opened) => opened,
+                Err(_) => {
+                    self.warn_of(address);
+                    opening.await
+                }
+            },
+        };
+        if opened.is_ok() {
+            self.outages().lock().deadlines.remove(address);
+        }
+        opened
+    }
+
+    fn warning_deadline(&self, address: &Address) -> Option<Instant> {
+        let mut outages = self.outages().lock();
+        outages.warn?;
+        let view = self.view();
+        let is_listed = |address: &Address| view.brokers.values().any(|it| it.address == *address);
+        outages.deadlines.retain(|it, _| is_listed(it));
+        // If no advertised address works, the user has been told.
+        if !is_listed(address) || self.only_reachable().lock().is_some() {
+            return None;
+        }
+        let entry = outages.deadlines.entry(address.clone());
+        let deadline = (*entry.or_insert(Some(Instant::now() + PATIENCE_MIN)))?;
+        drop(outages);
+        if deadline <= Instant::now() {
+            self.warn_of(address);
+            return None;
+        }
+        Some(deadline)
+    }
+
+    fn warn_of(&self, address: &Address) {
+        let mut outages = self.outages().lock();
+        let is_due = outages.deadlines.get_mut(address).and_then(Option::take);
+        if let Some((warn, _)) = outages.warn.zip(is_due) {
+            warn(&format!(
+                "waiting for a connection to the broker at {address}: if that broker is running, check that its \
+                 advertised.listeners can be reached from this machine"
+            ));
+        }
+    }
+
     /// Connects, and checks that further connections lead to the same cluster. With brokers before Kafka 4.4, it notices another
     /// cluster only in a Metadata response.
     ///
@@ -93,7 +160,8 @@ impl Client {
             let node = view.brokers.values().find(|it| it.address == *address)?.id;
             Some(ExpectedBroker { cluster_id, node })
         };
-        let opened = self.pool().connection(address, expected).await;
+        let opening = self.pool().connection(address, expected);
+        let opened = self.watch_opening(address, opening).await;
         // An advertised address works after all if it was only slow.
         (self.only_reachable().lock()).take_if(|it| opened.is_ok() && it != address);
         opened.map_err(|error| self.explained(error))

@@ -10,6 +10,7 @@ use ottla_platform::seed::Random;
 use ottla_protocol::{ErrorCode, ErrorCodes, NodeId};
 use parking_lot::Mutex;
 
+use super::advertised::Outages;
 use super::metadata::{IfMissing, ViewCache};
 use super::pool::Pool;
 use crate::Address;
@@ -39,6 +40,7 @@ struct SharedClientState {
     stays_in_cluster: bool,
     /// The bootstrap server, while no advertised address can be reached.
     only_reachable: Mutex<Option<Address>>,
+    outages: Mutex<Outages>,
 }
 
 impl Client {
@@ -102,6 +104,17 @@ impl Client {
         )
     }
 
+    /// A client with the same connections that retries a request only for this long.
+    pub fn with_call_timeout(&self, call_timeout: std::time::Duration) -> Self {
+        let config = ClientConfig {
+            call_timeout,
+            ..self.config().clone()
+        };
+        let (security, pool) = (self.shared.security.clone(), Arc::clone(&self.pool));
+        let view = ClusterView::clone(&self.view());
+        Client::new(config, security, pool, view, self.stays_in_cluster())
+    }
+
     fn new(
         config: ClientConfig,
         security: ConnectionSecurity,
@@ -119,6 +132,7 @@ impl Client {
                 chance: Mutex::new(random),
                 stays_in_cluster,
                 only_reachable: Mutex::default(),
+                outages: Mutex::default(),
             }),
         }
     }
@@ -154,6 +168,10 @@ impl Client {
 
     pub(super) fn only_reachable(&self) -> &Mutex<Option<Address>> {
         &self.shared.only_reachable
+    }
+
+    pub(super) fn outages(&self) -> &Mutex<Outages> {
+        &self.shared.outages
     }
 
     /// A random number from the client's seeded generator.

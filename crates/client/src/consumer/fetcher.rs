@@ -155,21 +155,25 @@ impl Fetcher {
         }
     }
 
-    /// Starts the offset lookups that are needed.
+    /// Starts the offset lookups that are needed, one for each leader so that a failed one does not delay the others.
     fn find_offsets(&mut self) {
         let unknown = self
             .cursors
             .values_mut()
             .filter_map(|cursor| Some((cursor.partition().clone(), cursor.begin_lookup()?)));
-        let lookups: BTreeMap<_, _> = unknown.collect();
-        if lookups.is_empty() {
-            return;
+        let mut by_leader: BTreeMap<Option<NodeId>, BTreeMap<_, _>> = BTreeMap::new();
+        for (partition, spec) in unknown {
+            let view = self.client.view();
+            let leader = view.leader(&partition.topic, partition.partition);
+            by_leader.entry(leader).or_default().insert(partition, spec);
         }
-        let (client, isolation) = (self.client.clone(), self.config.isolation);
-        let asking = async move {
-            FetcherEvent::OffsetsListed(client.admin().list_offsets(lookups, isolation).await)
-        };
-        self.events.push(asking.boxed());
+        for lookups in by_leader.into_values() {
+            let (client, isolation) = (self.client.clone(), self.config.isolation);
+            let asking = async move {
+                FetcherEvent::OffsetsListed(client.admin().list_offsets(lookups, isolation).await)
+            };
+            self.events.push(asking.boxed());
+        }
     }
 
     /// Starts a fetch from every leader without one in progress, unless the outbox is full.

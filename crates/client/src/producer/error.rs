@@ -38,7 +38,7 @@ pub enum ProducerError {
         /// The broker's error message.
         detail: Option<String>,
     },
-    #[error("{partition}: not delivered within {} ms{}{}", .after.as_millis(), because(.last), doubt(.is_in_doubt))]
+    #[error("{partition}: not delivered within {} ms: {}{}", .after.as_millis(), because(.last), doubt(.is_in_doubt))]
     TimedOut {
         partition: TopicPartition,
         after: Duration,
@@ -51,9 +51,9 @@ pub enum ProducerError {
     Closed,
 }
 
-fn because(last: &Option<String>) -> String {
-    last.as_ref()
-        .map_or_else(String::new, |last| format!(": {last}"))
+fn because(last: &Option<String>) -> &str {
+    last.as_deref()
+        .unwrap_or("the partition has no leader, or its leader is unreachable or too slow")
 }
 
 fn doubt(is_in_doubt: &bool) -> &'static str {

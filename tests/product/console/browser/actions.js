@@ -193,6 +193,14 @@ scenario("nothing is destroyed without its name", async (visitor) => {
   assert.ok(topic("orders"));
 });
 
+scenario("the review of a setting shows the old value and warns of a loss", async (visitor) => {
+  ottla("topic", "create", "shrinking");
+  ottla("produce", "shrinking", "--value", "a");
+  await visitor.signIn();
+  await visitor.open("/ui/actions/change-setting/shrinking?kind=topic&setting=retention.bytes&value=1&review=on");
+  assert.match(await visitor.text("main"), /-1 \(no limit\) -> 1[^]*delete existing records of shrinking/);
+});
+
 scenario("a mistake leads back to the form, with what was entered", async (visitor) => {
   visitor.allow(400);
   await visitor.signIn();

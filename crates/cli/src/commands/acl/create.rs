@@ -14,6 +14,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::require_security_admin;
 use crate::principals::parse_principal;
 
 /// Create ACLs, one for each combination of principal, operation and resource
@@ -88,6 +89,9 @@ impl CreateAclsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let wanted = self.acls()?;
         let client = self.connect.client_without_settings().await?;
+        if self.dry_run {
+            require_security_admin(&client).await?;
+        }
         let outcomes = change::create(&client, wanted, self.dry_run).await?;
         let mut output = Output::new();
         let result = report_each(outcomes, |created| self.print(&created, &mut output));

@@ -11,6 +11,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::require_security_admin;
 
 /// Delete the ACLs that match the given filters
 ///
@@ -51,6 +52,9 @@ impl DeleteAclsArgs {
             ));
         }
         let client = self.connect.client_without_settings().await?;
+        if self.dry_run {
+            require_security_admin(&client).await?;
+        }
         let all = read_all(&client).await?;
         let selected = self.selection.select(&all, NamedResource::Exactly)?;
         if selected.is_empty() {

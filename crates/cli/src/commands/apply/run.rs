@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
+use ottla_client::admin::ConfigResource;
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::state::CopyMethod;
@@ -23,6 +24,7 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
+use crate::topic_configs::alteration;
 
 /// Apply definitions of tenants, topics, ACLs, quotas, groups and schemas from TOML files, after showing the changes
 ///
@@ -156,6 +158,7 @@ impl ApplyArgs {
         if !rejections.is_empty() {
             return Err(CommandError::rejected(&rejections));
         }
+        Box::pin(warn_of_losses(&client, &changes)).await?;
         let count = counted(schema_changes.len() + changes.len(), "change");
         if self.check {
             return Err(CommandError::failed(format!(
@@ -233,6 +236,31 @@ impl ApplyArgs {
         }
         output.finish()
     }
+}
+
+/// Prints the warnings of `ottla config alter` and `ottla topic alter`.
+async fn warn_of_losses(client: &Client, changes: &[PlannedChange]) -> Result<(), ClientError> {
+    let (admin, now_ms) = (client.admin(), ottla_platform::clock::system().now_ms());
+    for change in changes {
+        let warning = match change {
+            PlannedChange::AlterConfigs(topic, configs) => {
+                let resource = ConfigResource::Topic(topic.clone());
+                let configs = configs.iter().map(|it| alteration(&it.0, it.2.as_ref()));
+                let configs = Vec::from_iter(configs);
+                let effects = admin.config_effects(&resource, &configs).await?;
+                admin.loss_warning(&resource, &effects, now_ms).await
+            }
+            PlannedChange::AddPartitions { topic, .. } => {
+                let topic = admin.describe_topic(topic).await?;
+                admin.moving_keys(&topic).await.map(|it| it.to_string())
+            }
+            _ => None,
+        };
+        if let Some(warning) = warning {
+            message!("warning: {}", escaped(&warning));
+        }
+    }
+    Ok(())
 }
 
 /// Schemas come first, so that a topic that validates them can be written to at once. An error comes with the number of

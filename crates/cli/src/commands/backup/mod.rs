@@ -7,7 +7,6 @@
 //! - `ranges`: the offsets that are saved;
 //! - `size`: whether they fit on the disk;
 //! - [`brokers`] and [`registry`]: finding the cluster's schema registry;
-//! - [`permissions`]: checking permissions in advance;
 //! - [`file`]: the file's format.
 
 pub(super) mod brokers;
@@ -16,7 +15,6 @@ pub(super) mod file;
 mod jobs;
 pub(super) mod manifest;
 mod overtaken;
-pub(super) mod permissions;
 mod ranges;
 pub(super) mod registry;
 mod run;

@@ -57,23 +57,25 @@ pub(in crate::commands) async fn find_own(client: &Client) -> Result<RegistryCon
     .await
 }
 
-/// Connects to the named URL, or else to any address that a broker reports. The error says why that is impossible.
+/// Connects to the named URL, or else to `schema.registry.url` or any address that a broker reports.
+/// The error says why that is impossible.
 pub(in crate::commands) async fn find(
     client: &Client,
     brokers: &ClusterBrokers,
     named: Option<&str>,
 ) -> Result<RegistryConnection, String> {
-    let urls = match named {
-        Some(url) => BTreeSet::from([url.to_owned()]),
-        None => discover(brokers)?,
+    let configured = client.config().registry_url.as_deref();
+    let configured = configured.and_then(|it| named_url(it.split(',').next()?.trim()).ok());
+    let given = named.map(str::to_owned).or(configured);
+    let mut urls = match (named, discover(brokers)) {
+        (None, Ok(urls)) => Vec::from_iter(urls),
+        (_, Err(why)) if given.is_none() => return Err(why),
+        _ => Vec::new(),
     };
+    urls.extend(given.clone());
     let attempts = urls.into_iter().map(|url| {
-        Box::pin(open_verified(
-            client,
-            &brokers.cluster_id,
-            url,
-            named.is_some(),
-        ))
+        let is_named = given.as_ref() == Some(&url);
+        Box::pin(open_verified(client, &brokers.cluster_id, url, is_named))
     });
     let (registry, _) = select_ok(attempts).await?;
     Ok(registry)

@@ -19,7 +19,6 @@ use super::file::BackupWriter;
 use super::jobs::{self, LastTransactions};
 use super::manifest::{BackupManifest, BackupPart, HELD_RECORDS, OMITTED_RECORDS};
 use super::overtaken::ReadTopic;
-use super::permissions::{NeededResource, denied};
 use super::ranges::RecordWait;
 use super::{registry, size};
 use crate::connect::ConnectArgs;
@@ -30,6 +29,7 @@ use crate::findings::some_of;
 use crate::interruption::unless_interrupted;
 use crate::output::Output;
 use crate::own_tenants::own_tenants;
+use crate::permissions::{NeededResource, denied};
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
 
@@ -301,7 +301,7 @@ async fn read_schemas(client: &Client, url: Option<&str>) -> Result<Option<Strin
         );
         return Ok(None);
     }
-    let found = match url {
+    let found = match url.or(client.config().registry_url.as_deref()) {
         Some(_) => registry::find(client, &brokers, url).await,
         None => Box::pin(registry::find_own(client)).await,
     };

@@ -109,19 +109,10 @@ impl AlterConfigArgs {
         effects: &[ConfigEffect],
     ) -> Result<(), CommandError> {
         let now_ms = ottla_platform::clock::system().now_ms();
-        let topics = match client
-            .admin()
-            .topics_losing_records(resource, effects, now_ms)
-            .await
-        {
-            Ok(topics) if topics.is_empty() => return Ok(()),
-            Ok(topics) => topics.join(", "),
-            Err(error) => format!(
-                "topics that could not be checked ({})",
-                escaped(&error.to_string())
-            ),
+        let Some(warning) = client.admin().loss_warning(resource, effects, now_ms).await else {
+            return Ok(());
         };
-        message!("the new values let the brokers delete existing records of {topics}");
+        message!("{}", escaped(&warning));
         if self.dry_run {
             return Ok(());
         }

@@ -13,6 +13,8 @@ use crate::failure::CommandError;
 
 /// When this much has been fetched beyond the ends, the finished partitions are no longer fetched.
 const SURPLUS_BYTES_MAX: usize = 8 << 20;
+/// After `--timeout`, a partition has this long to show that it can be read.
+const READABLE_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) type PartitionStarts = BTreeMap<TopicPartition, StartFrom>;
 pub(super) type PartitionOffsets = BTreeMap<TopicPartition, Offset>;
@@ -28,6 +30,7 @@ pub(super) struct ReadLimits {
     pub(super) count: Option<u64>,
     pub(super) printed: u64,
     pub(super) timeout: Option<Duration>,
+    pub(super) has_timed_out: bool,
 }
 
 pub(super) struct RangeReader<'a> {
@@ -61,6 +64,27 @@ impl RecordSource {
             .into_iter()
             .map(|(partition, found)| Ok((partition, found?.offset)))
             .collect()
+    }
+
+    /// Silence means that there are no more records only if the partitions can be read.
+    pub(super) async fn require_readable(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Result<(), CommandError> {
+        let client = self.client.with_call_timeout(READABLE_WITHIN);
+        let asked = partitions.iter().map(|it| (it.clone(), OffsetSpec::Latest));
+        let admin = client.admin();
+        let found = admin.list_offsets(BTreeMap::from_iter(asked), self.config.isolation);
+        let failed = found.await.into_iter().filter_map(|(partition, found)| {
+            Some(format!(
+                "records of {partition} may be missing: {}",
+                found.err()?
+            ))
+        });
+        match Vec::from_iter(failed) {
+            reasons if reasons.is_empty() => Ok(()),
+            reasons => Err(CommandError::failed(reasons.join("; "))),
+        }
     }
 
     /// Replaces each offset with the first one at this time, if that is lower.
@@ -118,13 +142,15 @@ impl ReadLimits {
 
     /// Returns `None` if nothing arrives in time. That is an error if records are still missing.
     pub(super) async fn wait_for<T>(
-        &self,
+        &mut self,
         next: impl Future<Output = T>,
     ) -> Result<Option<T>, CommandError> {
         let Some(timeout) = self.timeout else {
             return Ok(Some(next.await));
         };
-        match (tokio::time::timeout(timeout, next).await, self.count) {
+        let next = tokio::time::timeout(timeout, next).await;
+        self.has_timed_out = next.is_err();
+        match (next, self.count) {
             (Err(_), Some(count)) => Err(CommandError::Failed(format!(
                 "only {} of {count} records arrived before the timeout",
                 self.printed

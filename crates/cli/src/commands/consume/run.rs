@@ -95,7 +95,8 @@ pub(crate) struct ConsumeArgs {
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 
-    /// Stop if no record arrives for this long, such as 5s; the command fails if --count has not been reached
+    /// Stop if no record arrives for this long, such as 5s; the command fails if --count has not been reached,
+    /// or if a partition cannot be read
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     timeout: Option<Duration>,
 
@@ -182,6 +183,7 @@ impl ConsumeArgs {
             count: self.count,
             printed: 0,
             timeout: self.timeout,
+            has_timed_out: false,
         };
         if let Some(group) = &self.share_group {
             let answer = match self.ack {
@@ -217,7 +219,11 @@ impl ConsumeArgs {
                 .print_all(&mut limits, &mut printer)
                 .await?;
         }
-        printer.finish()
+        printer.finish()?;
+        if limits.has_timed_out {
+            source.require_readable(&partitions).await?;
+        }
+        Ok(())
     }
 
     fn has_end(&self) -> bool {

@@ -3,6 +3,7 @@
 use clap::Args;
 use ottla_client::ClientError;
 use ottla_client::admin::GroupDescription;
+use ottla_metadata::acl::Operation;
 use ottla_protocol::ErrorCode;
 use serde_json::json;
 
@@ -11,6 +12,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 
 /// Delete groups and their committed offsets; the groups must have no active members
 #[derive(Args, Debug)]
@@ -54,6 +56,10 @@ impl DeleteGroupArgs {
         }
         let groups: Vec<&str> = self.groups.iter().map(String::as_str).collect();
         let outcomes = if self.dry_run {
+            let needed = groups
+                .iter()
+                .map(|it| (Operation::Delete, NeededResource::Group(it)));
+            require(&client, needed.collect()).await?;
             client
                 .admin()
                 .describe_groups(&groups)

@@ -1,7 +1,12 @@
 //! `ottla group delete-offsets`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use clap::Args;
-use ottla_client::TopicPartition;
+use ottla_client::admin::GroupDescription;
+use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_metadata::acl::Operation;
+use ottla_protocol::ErrorCode;
 use serde_json::json;
 
 use super::positions::{committed, is_share};
@@ -10,6 +15,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 use crate::selection::{self, TopicSelection, parse_selection};
 
 /// Delete a group's committed offsets for topics that none of its members subscribes to
@@ -55,17 +61,13 @@ impl DeleteOffsetsArgs {
             .collect();
         let admin = client.admin();
         let described = admin.describe_group(&self.group).await;
-        let is_share = described.is_ok_and(|it| is_share(&it));
+        let is_share = described.as_ref().is_ok_and(is_share);
         if is_share && !self.topic.iter().all(TopicSelection::is_whole) {
             let text = "a share group's offsets can only be deleted for a whole topic: omit the partitions";
             return Err(CommandError::Usage(text.to_owned()));
         }
         let outcomes = if self.dry_run {
-            let committed = committed(&client, &self.group, is_share).await?;
-            let present = partitions
-                .into_iter()
-                .filter(|it| committed.contains_key(it));
-            present.map(|partition| (partition, Ok(()))).collect()
+            check_deletion(&client, &described?, partitions).await?
         } else if is_share {
             admin.delete_share_offsets(&self.group, &partitions).await?
         } else {
@@ -96,4 +98,36 @@ impl DeleteOffsetsArgs {
         output.finish()?;
         result
     }
+}
+
+/// The outcomes that the deletion would have for the partitions with an offset.
+async fn check_deletion(
+    client: &Client,
+    group: &GroupDescription,
+    mut partitions: Vec<TopicPartition>,
+) -> Result<BTreeMap<TopicPartition, Result<(), ClientError>>, CommandError> {
+    let topics = BTreeSet::from_iter(partitions.iter().map(|it| &*it.topic));
+    let needed = topics
+        .into_iter()
+        .map(|it| (Operation::Read, NeededResource::Topic(it)));
+    let needed = needed.chain([(Operation::Delete, NeededResource::Group(&group.id))]);
+    require(client, needed.collect()).await?;
+    let committed = committed(client, &group.id, is_share(group)).await?;
+    partitions.retain(|it| committed.contains_key(it));
+    let assigned = group.members.iter().flat_map(|it| &it.assigned);
+    let subscribed = BTreeSet::from_iter(assigned.map(|it| &it.topic));
+    let outcome = |partition: &TopicPartition| {
+        let code = if is_share(group) && !group.members.is_empty() {
+            ErrorCode::NonEmptyGroup
+        } else if subscribed.contains(&partition.topic) {
+            ErrorCode::GroupSubscribedToTopic
+        } else {
+            return Ok(());
+        };
+        Err(ClientError::rejected(partition.to_string(), code, None))
+    };
+    Ok(partitions
+        .iter()
+        .map(|it| (it.clone(), outcome(it)))
+        .collect())
 }

@@ -9,6 +9,7 @@ use ottla_client::offsets::reset::{OffsetReset, PlannedOffset, ResetError};
 use ottla_client::offsets::target::{ResetTarget, parse_to};
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_config::nearest::most_similar;
+use ottla_metadata::acl::Operation;
 use ottla_platform::clock::{Clock, SystemClock};
 use serde_json::json;
 
@@ -20,6 +21,7 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 use crate::quantities::counted;
 use crate::selection::{self, TopicSelection, parse_selection};
 use crate::table;
@@ -121,6 +123,16 @@ impl ResetOffsetsArgs {
                     escaped(&self.group),
                     self.suggestion(&client).await
                 );
+            }
+            let topics =
+                std::collections::BTreeSet::from_iter(plan.iter().map(|it| &*it.partition.topic));
+            let resources = topics.into_iter().map(NeededResource::Topic);
+            let resources = resources.chain([NeededResource::Group(&self.group)]);
+            // The plan is also of use to those who may only look.
+            if let Err(CommandError::Failed(why)) =
+                require(&client, resources.map(|it| (Operation::Read, it)).collect()).await
+            {
+                message!("warning: --execute would fail: {why}");
             }
             message!("nothing was changed: use --execute to commit the new offsets");
             return Ok(());

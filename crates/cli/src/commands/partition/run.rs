@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::{Args, Subcommand};
 use ottla_client::admin::{OngoingReassignment, PartitionReassignment};
 use ottla_client::{Client, TopicPartition};
+use ottla_metadata::acl::Operation;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::backlog_report::CopyProgress;
 use ottla_protocol::extensions::placement::ReplicaChoice;
@@ -18,6 +19,7 @@ use crate::failure::CommandError;
 use crate::layout::{ClusterLayout, disk_of, lacks_room, positions_in};
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 use crate::quantities::{counted, format_bytes};
 use crate::selection::{self, TopicSelection, parse_selection};
 
@@ -217,7 +219,7 @@ impl MovePartitionArgs {
         planned.map_err(|it| layout.explain(it))?;
         MoveOptions::print(&moves, self.json)?;
         if self.dry_run {
-            return Ok(());
+            return require(&client, vec![(Operation::Alter, NeededResource::Cluster)]).await;
         }
         self.options
             .execute(&client, &moves, ReplicaChoice::Manual)

@@ -20,10 +20,10 @@ use super::target::RestoreProgress;
 use super::topics::PlannedTopic;
 use super::{batches, jobs, records, rest, topics};
 use crate::commands::backup::manifest::BackupManifest;
-use crate::commands::backup::permissions::{NeededResource, denied};
 use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::own_tenants::own_tenants;
+use crate::permissions::{NeededResource, denied};
 
 pub(super) struct RestorePlan {
     pub(super) manifest: BackupManifest,

@@ -1,10 +1,11 @@
 //! `ottla topic alter`: adds partitions, or changes the replication factor.
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal};
 
 use clap::{ArgGroup, Args};
 use ottla_client::Client;
-use ottla_client::admin::{ConfigResource, NewPartitions};
+use ottla_client::admin::NewPartitions;
 use ottla_protocol::extensions::placement::ReplicaChoice;
 use serde_json::json;
 
@@ -136,13 +137,14 @@ impl AlterTopicArgs {
             .await
     }
 
-    /// Asks before keys of a compacted topic move. Returns the number of partitions of each topic that can be described.
+    /// Asks before keys move; a script needs `--yes` only for a compacted topic.
+    /// Returns the number of partitions of each topic that can be described.
     async fn warn_of_moving_keys(
         &self,
         client: &Client,
         wanted: &[NewPartitions],
     ) -> Result<BTreeMap<String, usize>, CommandError> {
-        let (admin, mut counts, mut compacted) = (client.admin(), BTreeMap::new(), Vec::new());
+        let (admin, mut counts, mut moving) = (client.admin(), BTreeMap::new(), Vec::new());
         let validated = admin.create_partitions(wanted, true).await?;
         // The change itself reports the errors.
         for (name, _) in self.names.iter().zip(validated).filter(|it| it.1.is_ok()) {
@@ -150,35 +152,17 @@ impl AlterTopicArgs {
                 continue;
             };
             counts.insert(name.clone(), topic.partitions.len());
-            if !admin.has_records(&topic).await {
-                continue;
-            }
-            let configs = admin
-                .describe_configs(&ConfigResource::Topic(name.clone()), false)
-                .await;
-            let policy = configs
-                .iter()
-                .flatten()
-                .find(|it| it.name == "cleanup.policy");
-            if policy
-                .and_then(|it| it.value.as_ref())
-                .is_none_or(|it| it.contains("compact"))
-            {
-                message!(
-                    "topic {name} has records, and is compacted or its configs cannot be read: most keys move to another \
-                     partition, and compaction does not remove their old values"
-                );
-                compacted.push(name.as_str());
-            } else {
-                message!(
-                    "note: most keys of topic {name} move to another partition; `ottla topic grow` keeps their order"
-                );
+            if let Some(keys) = admin.moving_keys(&topic).await {
+                message!("{keys}");
+                if keys.is_compacted || io::stdin().is_terminal() {
+                    moving.push(name.as_str());
+                }
             }
         }
-        if !compacted.is_empty() && !self.validate_only {
+        if !moving.is_empty() && !self.validate_only {
             let what = format!(
                 "add partitions to {}, which cannot be undone,",
-                compacted.join(", ")
+                moving.join(", ")
             );
             self.confirm.ask_on_cluster(client, &what)?;
         }

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use ottla_client::{Client, ClientError};
+use ottla_metadata::acl::Operation;
 use ottla_metadata::topic_name::internal_topic_contents;
 use ottla_protocol::ErrorCode;
 use serde_json::json;
@@ -13,6 +14,7 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 
 /// Delete topics with all their records
 #[derive(Args, Debug)]
@@ -70,7 +72,7 @@ impl DeleteTopicArgs {
             self.confirm.ask_on_cluster(&client, &what)?;
         }
         let outcomes = if self.dry_run {
-            check_topics(&client, &names).await
+            check_topics(&client, &names).await?
         } else {
             client.admin().delete_topics(&names).await?
         };
@@ -119,11 +121,26 @@ impl DeleteTopicArgs {
     }
 }
 
-/// Checks whether the topics exist.
-async fn check_topics(client: &Client, names: &[&str]) -> Vec<Result<(), ClientError>> {
+/// Checks whether the topics exist and may be deleted.
+async fn check_topics(
+    client: &Client,
+    names: &[&str],
+) -> Result<Vec<Result<(), ClientError>>, CommandError> {
+    // ALL on the cluster also allows it, and shows as ALTER.
+    if client
+        .admin()
+        .cluster_operations()
+        .await
+        .denies(Operation::Alter.code())
+    {
+        let needed = names
+            .iter()
+            .map(|it| (Operation::Delete, NeededResource::Topic(it)));
+        require(client, needed.collect()).await?;
+    }
     let mut outcomes = Vec::new();
     for name in names {
         outcomes.push(client.admin().describe_topic(name).await.map(drop));
     }
-    outcomes
+    Ok(outcomes)
 }

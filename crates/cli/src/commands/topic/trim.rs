@@ -7,6 +7,7 @@ use ottla_client::admin::{ConfigEntry, ConfigResource};
 use ottla_client::offsets::positions::lookup_offsets;
 use ottla_client::offsets::target::{ResetTarget, parse_to, time_advice};
 use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_metadata::acl::Operation;
 use ottla_platform::clock;
 use ottla_protocol::Offset;
 use serde_json::json;
@@ -16,6 +17,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::{NeededResource, require};
 use crate::quantities::counted;
 use crate::selection::{self, TopicSelection, parse_selection};
 use crate::times::announce;
@@ -74,6 +76,11 @@ impl TrimTopicArgs {
             return Ok(());
         }
         if self.dry_run {
+            let topics = std::collections::BTreeSet::from_iter(plan.keys().map(|it| &*it.topic));
+            let needed = topics
+                .into_iter()
+                .map(|it| (Operation::Delete, NeededResource::Topic(it)));
+            require(&client, needed.collect()).await?;
             message!("would delete {what}");
             return Ok(());
         }

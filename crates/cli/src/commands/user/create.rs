@@ -17,6 +17,7 @@ use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::permissions::require_security_admin;
 
 /// Create a user, with a given or a random password
 ///
@@ -109,6 +110,9 @@ impl CreateUserArgs {
         let given = given.map(|path| read_password(path, &self.name));
         let given = given.transpose()?;
         let client = self.connect.client_without_settings().await?;
+        if self.dry_run {
+            require_security_admin(&client).await?;
+        }
         let users = client.admin().describe_scram_users().await?;
         let shown = escaped(&self.name);
         if !self.replace && users.iter().any(|user| user.name == self.name) {

@@ -13,6 +13,7 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::permissions::require_security_admin;
 
 /// Delete users, so that they can no longer authenticate
 ///
@@ -52,6 +53,9 @@ pub(crate) struct DeleteUserArgs {
 impl DeleteUserArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
+        if self.dry_run {
+            require_security_admin(&client).await?;
+        }
         if !self.dry_run {
             let names: Vec<String> = self.names.iter().map(|name| escaped(name)).collect();
             self.confirm

@@ -12,6 +12,7 @@ use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::permissions::require_security_admin;
 
 /// Change a user's password, for all mechanisms that the user has
 ///
@@ -50,6 +51,9 @@ impl ChangePasswordArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let password = read_password(&self.password_file, &self.name)?;
         let client = self.connect.client_without_settings().await?;
+        if self.dry_run {
+            require_security_admin(&client).await?;
+        }
         let users = client.admin().describe_scram_users().await?;
         let shown = escaped(&self.name);
         let user = users.into_iter().find(|user| user.name == self.name);

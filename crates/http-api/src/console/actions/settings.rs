@@ -14,6 +14,7 @@ use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::text::shown_message;
 use crate::console::visit::PageRequest;
+use crate::console::widgets::warning;
 
 const SECRET_ENDINGS: [&str; 5] = [
     "password",
@@ -103,12 +104,15 @@ impl ConsoleAction for ChangeSettingAction {
 
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         self.send(visit, true).await?;
-        Ok(html! { p {
-            "For " (named(&self.resource.to_string())) ", " code { (shown_message(&self.change.name)) }
-            @if let ConfigOperation::Set(value) = &self.change.operation {
-                " will be " @if value.is_empty() { "empty" } @else { code { (shown_message(value)) } } "."
-            } @else { " will be reset to its default." }
-        } })
+        let (admin, changes) = (visit.client().admin(), slice::from_ref(&self.change));
+        let effects = admin.config_effects(&self.resource, changes).await?;
+        let now_ms = visit.broker().clock.now_ms();
+        let loss = admin.loss_warning(&self.resource, &effects, now_ms).await;
+        Ok(html! {
+            p { "This setting of " (named(&self.resource.to_string())) " will be changed:" }
+            @for effect in &effects { p { code { (shown_message(&effect.to_string())) } } }
+            @if let Some(loss) = loss { (warning(&format!("This cannot be undone: {}.", shown_message(&loss)))) }
+        })
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {

@@ -153,10 +153,16 @@ impl ConsoleAction for AddPartitionsAction {
 
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         self.send(visit, true).await?;
+        let admin = visit.client().admin();
+        let topic = admin.describe_topic(&self.0.topic).await?;
+        let effect = match admin.moving_keys(&topic).await {
+            Some(keys) if keys.is_compacted => format!("The {keys}."),
+            _ => "New records may go to a different partition than earlier records with the same key. To keep their \
+                  order, double the partitions instead.".to_owned(),
+        };
         Ok(html! {
             p { "The topic " (named(&self.0.topic)) " will have " (self.0.total) " partitions." }
-            (warning("Partitions cannot be removed later. New records may go to a different \
-                 partition than earlier records with the same key. To keep their order, double the partitions instead."))
+            (warning(&format!("Partitions cannot be removed later. {effect}")))
         })
     }
 

@@ -4,17 +4,21 @@ use futures::StreamExt;
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
 
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::own_tenants::own_tenants;
+
 const REQUESTS_IN_FLIGHT_MAX: usize = 16;
 
 #[derive(Clone, Copy)]
-pub(in crate::commands) enum NeededResource<'a> {
+pub(crate) enum NeededResource<'a> {
     Cluster,
     Topic(&'a str),
     Group(&'a str),
 }
 
 /// Returns those of the permissions that the cluster denies, such as `READ on topic orders`.
-pub(in crate::commands) async fn denied(
+pub(crate) async fn denied(
     client: &Client,
     needed: Vec<(Operation, NeededResource<'_>)>,
 ) -> Vec<String> {
@@ -31,4 +35,30 @@ pub(in crate::commands) async fn denied(
     let checked = futures::stream::iter(checks).buffered(REQUESTS_IN_FLIGHT_MAX);
     let checked: Vec<Option<String>> = checked.collect().await;
     checked.into_iter().flatten().collect()
+}
+
+/// Fails a dry run if the cluster would deny the real one.
+pub(crate) async fn require(
+    client: &Client,
+    needed: Vec<(Operation, NeededResource<'_>)>,
+) -> Result<(), CommandError> {
+    match denied(client, needed).await {
+        missing if missing.is_empty() => Ok(()),
+        missing => Err(CommandError::Failed(format!(
+            "permission denied: you need {}",
+            escaped(&missing.join(", "))
+        ))),
+    }
+}
+
+/// Like [`require`], for a change of users or ACLs. The admin of a tenant can make some without a permission on the cluster.
+pub(crate) async fn require_security_admin(client: &Client) -> Result<(), CommandError> {
+    let checked = require(client, vec![(Operation::Alter, NeededResource::Cluster)]).await;
+    if checked.is_err() && !own_tenants(client).await.is_empty() {
+        message!(
+            "note: a dry run does not check whether the admin of a tenant may make this change"
+        );
+        return Ok(());
+    }
+    checked
 }
