@@ -52,7 +52,7 @@ fn no_setting_rejects_or_deletes_restored_records() {
     for line in [
         "config alter broker --default --set log.retention.ms=-1",
         "topic create state",
-        "topic create expired -c cleanup.policy=delete",
+        "topic create expired -c cleanup.policy=delete -c retention.ms=604800000",
         "topic create forever -c cleanup.policy=delete",
         "topic create small -c cleanup.policy=delete -c internal.segment.bytes=2500",
         "topic create frozen -c cleanup.policy=delete -c remote.storage.enable=true \
@@ -74,11 +74,6 @@ fn no_setting_rejects_or_deletes_restored_records() {
         old.write(&[], records);
     }
     // The source has no retention check before the backup.
-    ottla_line(
-        source,
-        "config alter topic expired --yes --set retention.ms=604800000",
-    )
-    .succeed();
     let directory = tempfile::tempdir().expect("there is room for a directory");
     let file = directory.path().join("settings.backup");
     ottla_line(source, "backup --data").arg(&file).succeed();

@@ -4,7 +4,9 @@ use ottla_tests::metrics_page::{http_address, http_get};
 use ottla_tests::ports::free_port;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, wait};
 
-use crate::product::common::run::{SETTLED_WITHIN, create_topic_with, ottla_at, ottla_line, own_broker};
+use crate::product::common::run::{
+    SETTLED_WITHIN, create_topic_with, ottla_at, ottla_line, own_broker,
+};
 
 /// Each of these needs a broker at its advertised address.
 const COMMANDS: [&str; 7] = [
@@ -108,7 +110,8 @@ fn unreachable() {
 }
 
 fn one_unreachable() {
-    let mut cluster = ClusterProcesses::start(3, BrokerSettings::quick()).expect("the cluster starts");
+    let mut cluster =
+        ClusterProcesses::start(3, BrokerSettings::quick()).expect("the cluster starts");
     let at = cluster.brokers()[0].bootstrap();
     ottla_at(&at, "topic create t --replica-assignment 1,3").succeed();
     for partition in 0..2 {
