@@ -3,7 +3,7 @@
 //!
 //! The metadata runner updates it before it publishes the metadata image that contains the change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -31,6 +31,8 @@ pub struct DynamicConfig {
     /// It has room for one check. Further requests wait, until their timeout.
     key_store_checks: mpsc::Sender<KeyStoreCheck>,
     unclaimed_checks: Mutex<Option<mpsc::Receiver<KeyStoreCheck>>>,
+    /// The balancer sets it.
+    pub(crate) outages: Mutex<BTreeMap<i32, String>>,
 }
 
 impl DynamicConfig {
@@ -47,6 +49,7 @@ impl DynamicConfig {
         let (key_store_checks, checks) = mpsc::channel(1);
         DynamicConfig {
             key_store_checks,
+            outages: Mutex::default(),
             unclaimed_checks: Mutex::new(Some(checks)),
             topic_defaults: ArcSwap::from_pointee(topics),
             broker_config: watch::Sender::new(Arc::clone(&static_config)),
@@ -108,6 +111,11 @@ impl DynamicConfig {
             groups: current.groups.with_dynamic_configs(configs),
             ..CreationDefaults::clone(current)
         });
+    }
+
+    /// What the balancer's settings mean for each broker that is down.
+    pub fn outages(&self) -> BTreeMap<i32, String> {
+        self.outages.lock().clone()
     }
 
     /// Sets the brokers that new partitions avoid.

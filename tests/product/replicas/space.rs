@@ -184,6 +184,9 @@ fn a_dead_broker_is_rebuilt_unless_it_is_under_maintenance() {
     // Nothing is to happen, so there is nothing to wait for.
     thread::sleep(std::time::Duration::from_secs(4));
     assert!(balance("")["brokers"]["5"]["replicas"].as_u64() > Some(3));
+    ottla_at(&at, "cluster balance")
+        .succeed()
+        .expect_text("not rebuilt, because it is under maintenance");
     balance("--end-maintenance 5");
     eventually("only the manual replica is left", || {
         balance("")["brokers"]["5"]["replicas"] == 1
@@ -191,6 +194,7 @@ fn a_dead_broker_is_rebuilt_unless_it_is_under_maintenance() {
     balance("--release manual");
     eventually("no replica is left", || {
         balance("")["brokers"]["5"]["replicas"] == 0
+            && balance("")["brokers"]["5"]["witnesses"] == 0
     });
     ottla_at(&at, "cluster balance")
         .succeed()

@@ -10,12 +10,16 @@ use ottla_protocol::extensions::lag::expired_records;
 use super::log_probes::ProbedLog;
 
 const SHOWN_FOR_MS: i64 = 300_000;
+/// A consumer commits every 5 seconds by default, so it may well have read a record that is younger than this. Retention deletes such
+/// records if their timestamps are old.
+const COMMIT_DELAY_MAX_MS: i64 = 10_000;
 
 /// What a measurement remembers for the next one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExpiryWatch {
     committed: Offset,
-    high_watermark: Offset,
+    /// A high watermark that is at least [`COMMIT_DELAY_MAX_MS`] old, and the next one with its time.
+    overdue: (Offset, Offset, i64),
     /// How far the group has advanced since the measurement before, if there was one.
     step: Option<i64>,
     pub(super) expired_records: i64,
@@ -29,21 +33,29 @@ impl ExpiryWatch {
         log: &ProbedLog,
         now_ms: i64,
     ) -> ExpiryWatch {
+        let overdue = match before.map(|it| it.overdue) {
+            Some((_, next, ms)) if now_ms - ms >= COMMIT_DELAY_MAX_MS => {
+                (next, log.high_watermark, now_ms)
+            }
+            Some(same) => same,
+            None => (log.high_watermark, log.high_watermark, now_ms),
+        };
+        let deleted_end = log.start.min(overdue.0);
         let may_have_skipped = log.has_retention && committed > log.start;
         let skipped = before.filter(|_| may_have_skipped).and_then(|it| {
             let read_at_most = it.step.filter(|step| *step > 0)?.saturating_mul(2);
             let unread = Offset(it.committed.0.saturating_add(read_at_most));
-            Some(expired_records(unread, log.start.min(it.high_watermark)))
+            Some(expired_records(unread, deleted_end))
         });
         let shown = before.filter(|it| now_ms - it.expired_ms < SHOWN_FOR_MS);
         let (expired_records, expired_ms) =
-            match expired_records(committed, log.start).max(skipped.unwrap_or(0)) {
+            match expired_records(committed, deleted_end).max(skipped.unwrap_or(0)) {
                 0 => shown.map_or((0, 0), |it| (it.expired_records, it.expired_ms)),
                 records => (records, now_ms),
             };
         ExpiryWatch {
             committed,
-            high_watermark: log.high_watermark,
+            overdue,
             step: before.map(|it| committed.saturating_sub(it.committed)),
             expired_records,
             expired_ms,
@@ -83,7 +95,7 @@ mod tests {
             gone_on,
             gone_on,
         ];
-        assert_eq!(expired(&measured), [0, 100, 100, 100, 100, 0, 0]);
+        assert_eq!(expired(&measured), [0, 100, 100, 100, 0, 0, 0]);
     }
 
     #[test]
@@ -104,6 +116,11 @@ mod tests {
         // The application deletes what it has committed.
         assert_eq!(
             expired(&[(0, 0, 900), (10, 0, 900), (900, 900, 900)]),
+            [0; 3]
+        );
+        // Records with old timestamps are deleted between their delivery and the next commit.
+        assert_eq!(
+            expired(&[(0, 0, 20), (480, 500, 500), (980, 500, 999)]),
             [0; 3]
         );
         // Only a transaction marker was left.

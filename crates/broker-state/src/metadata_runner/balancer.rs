@@ -11,7 +11,7 @@ use futures::future::{BoxFuture, join_all};
 use ottla_config::BalanceSettings;
 use ottla_metadata::balance::{BalanceInput, BrokerOutages, PartitionLoad, plan_balance};
 use ottla_metadata::image::{BalanceMove, MetadataImage};
-use ottla_metadata::operations::{AlterReassignments, TargetReplicas};
+use ottla_metadata::operations::{AlterReassignments, SetWitnesses, TargetReplicas};
 use ottla_platform::clock::Clock;
 use ottla_protocol::NodeId;
 use ottla_replication::Partition;
@@ -97,6 +97,7 @@ impl Balancer {
             sleep(STEP_INTERVAL.min(self.settings().interval)).await;
             let (image, settings) = (self.metadata_cache.current(), self.settings());
             outages.observe(&image, self.clock.monotonic());
+            self.explain_outages(&image, &outages, &settings);
             if !self.partition.is_leader() || image.brokers().count() < 2 {
                 measured = LoadMeasurement::default();
                 continue;
@@ -133,6 +134,28 @@ impl Balancer {
                 measured.has_new_rates = false;
             }
         }
+    }
+
+    fn explain_outages(
+        &self,
+        image: &MetadataImage,
+        outages: &BrokerOutages,
+        settings: &BalanceSettings,
+    ) {
+        let (now, after) = (
+            self.clock.monotonic(),
+            settings.rebuild_after.unwrap_or_default(),
+        );
+        let states = outages.states(image, now, after, &settings.maintenance);
+        let explained = states.into_iter().map(|(node, state)| {
+            let text = match (settings.is_enabled, settings.rebuild_after) {
+                (false, _) => "its replicas are not rebuilt, because the balancer is paused".to_owned(),
+                (_, None) => "its replicas are not rebuilt, because ottla.balance.rebuild.after.ms turns that off".to_owned(),
+                _ => state.to_string(),
+            };
+            (node.0, text)
+        });
+        *self.config.outages.lock() = explained.collect();
     }
 
     fn settings(&self) -> BalanceSettings {
@@ -196,6 +219,16 @@ impl Balancer {
     /// Begins the next moves. Returns whether any are under way.
     async fn step(&self, input: &BalanceInput) -> bool {
         let image = self.metadata_cache.current();
+        if input.is_upgraded && !input.dead.is_empty() {
+            let plan = SetWitnesses::off_dead_brokers(&image, &input.dead);
+            let partitions = plan.partitions.len();
+            if partitions > 0 && self.metadata.set_witnesses(plan).await.is_ok() {
+                tracing::info!(
+                    partitions,
+                    "Balancing: moved the witnesses of brokers that have been down for too long"
+                );
+            }
+        }
         let moves = plan_balance(&image, input);
         let is_busy = !moves.is_empty() || image.moving().any(|it| it.2.is_being_reassigned());
         let begun = moves.into_iter().map(async |one| {

@@ -1,6 +1,7 @@
 //! The goals about disk space. They serve for the brokers of a cluster, and for the disks of one broker.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::types::NodeId;
 
@@ -9,6 +10,8 @@ use super::model::{CandidateMove, ClusterModel, MoveKind, PERCENT};
 
 /// A broker is crowded if its usage is this far above the mean. That is further than any move takes it.
 const CROWDED_ABOVE_MEAN: u64 = 10 * PERCENT;
+/// A broker that can give up this many replicas does not miss one of these chances.
+const WAYS_OUT_ENOUGH: usize = 4;
 
 /// The next move of a log between the disks of a broker. In the model, each disk is a broker, and each log is a partition
 /// with one replica. Returns the position of the log, its new disk, and the reason.
@@ -32,10 +35,23 @@ pub(super) fn relieve_short_disks(model: &ClusterModel<'_>) -> Option<ExplainedM
     };
     let mut short = Vec::from_iter(model.staying().map(missing).filter(|it| it.0 > 0));
     short.sort_by_key(|it| Reverse(it.0));
+    // A new broker takes only one replica of a partition, so a move can take a way out from another short broker.
+    let spare = BTreeMap::from_iter(short.iter().map(|&(missing_bytes, node)| {
+        let movable =
+            BTreeSet::from_iter(freeing(model, node).map(|it| (it.partition, it.size_bytes)));
+        let bytes: u64 = movable.iter().map(|it| it.1).sum();
+        (node, (bytes.saturating_sub(missing_bytes), movable.len()))
+    }));
     short.into_iter().find_map(|(missing_bytes, from)| {
         let step = freeing(model, from).min_by_key(|step| {
+            let others = model.partitions[step.partition].replicas.iter();
+            let others = others
+                .filter(|it| **it != from)
+                .filter_map(|it| spare.get(it));
             (
+                others.clone().any(|it| it.0 < step.size_bytes),
                 !model.keeps_topic_spread(step),
+                Reverse(others.map(|it| it.1).fold(WAYS_OUT_ENOUGH, usize::min)),
                 step.size_bytes.abs_diff(missing_bytes),
                 model.brokers[&step.to].usage_with(step.size_bytes),
             )

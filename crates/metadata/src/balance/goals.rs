@@ -47,8 +47,7 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
     if !evens_out && !is_short && input.leaving.is_empty() && input.dead.is_empty() {
         return Vec::new();
     }
-    let goals: [(bool, Goal); 7] = [
-        (input.is_upgraded, relieve_short_disks),
+    let goals: [(bool, Goal); 6] = [
         (evens_out, spread_over_racks),
         (evens_out && input.is_upgraded, spread_topics),
         (evens_out && input.is_upgraded, even_out_usage),
@@ -57,13 +56,16 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
         (evens_out, even_out_leaders),
     ];
     let mut model = ClusterModel::of_cluster(image, input);
-    let moving = image
-        .moving()
-        .filter(|it| it.2.is_changing_replicas())
-        .count();
-    let next = |_| {
-        let (step, reason) = empty_brokers(&model, input).or_else(|| {
-            let mut goals = goals.iter().filter(|(applies, _)| *applies);
+    let moving = || image.moving().filter(|it| it.2.is_changing_replicas());
+    // The moves of an administrator may never end, so the first two goals do not wait for them.
+    let own = moving().filter(|it| it.2.last_move.is_some()).count();
+    let others = moving().count() - own;
+    let next = |running| {
+        let relieve = || input.is_upgraded.then(|| relieve_short_disks(&model))?;
+        let urgent = empty_brokers(&model, input).or_else(relieve);
+        let (step, reason) = urgent.or_else(|| {
+            let has_turn = running + others < input.moves_max;
+            let mut goals = goals.iter().filter(|(applies, _)| *applies && has_turn);
             goals.find_map(|(_, goal)| goal(&model))
         })?;
         model.apply(step);
@@ -82,7 +84,7 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
             explanation: format!("{what} from broker {} to {}: {reason}", step.from, step.to),
         })
     };
-    (moving..input.moves_max).map_while(next).collect()
+    (own..input.moves_max).map_while(next).collect()
 }
 
 /// A broker that is leaving gives up all its replicas. A dead one keeps those that were placed manually, and those for

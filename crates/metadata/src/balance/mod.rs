@@ -19,5 +19,5 @@ pub use disk_goals::plan_log_move;
 pub use goals::{PlannedMove, plan_balance};
 pub use input::BalanceInput;
 pub use model::{BrokerModel, ClusterModel, DiskModel, PartitionLoad, PartitionModel};
-pub use outages::BrokerOutages;
+pub use outages::{BrokerOutages, OutageState};
 pub use rule::PlacementFailure;

@@ -3,9 +3,9 @@
 //!
 //! A new partition has its witness from the start, and a move changes the witness together with the replicas. Otherwise
 //! the controller plans it. Like a replica, a witness is added and removed by the partition's leader, which reports when that
-//! is complete. It stays where it is while its broker is down.
+//! is complete. It stays where it is while its broker is down, until the balancer counts that broker as dead.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::types::{NodeId, TopicId};
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,30 @@ impl SetWitnesses {
                     (with_witness(image, partition, wanted) != partition.witnesses)
                         .then_some((topic.id, number, wanted))
                 });
+        SetWitnesses {
+            partitions: changes.take(PARTITIONS_PER_REQUEST_MAX).collect(),
+        }
+    }
+
+    /// Replaces the witnesses on dead brokers, where both replicas are up and no rack is lost.
+    pub fn off_dead_brokers(image: &MetadataImage, dead: &BTreeSet<NodeId>) -> SetWitnesses {
+        let mut placer = WitnessPlacer::new(image);
+        let all = image.topics().flat_map(|topic| {
+            let partitions = topic.partitions.iter().zip(0..);
+            partitions.map(move |(it, number)| (topic.id, number, it))
+        });
+        let is_up = |node: &NodeId| image.broker(*node).is_some_and(|it| it.is_active());
+        let changes = all.filter_map(|(topic, number, partition)| {
+            let old = partition.witness().filter(|it| dead.contains(&it.broker))?;
+            if partition.is_changing_members() || !partition.replicas.iter().all(is_up) {
+                return None;
+            }
+            let may_share = shares_rack(image, partition, image.broker(old.broker)?);
+            let is_able = |it: &BrokerRegistration| {
+                it.is_active() && (may_share || !shares_rack(image, partition, it))
+            };
+            Some((topic, number, Some(placer.best(partition, is_able)?)))
+        });
         SetWitnesses {
             partitions: changes.take(PARTITIONS_PER_REQUEST_MAX).collect(),
         }

@@ -36,6 +36,9 @@ pub struct PlacementReport {
     /// The topics of those partitions.
     #[serde(default)]
     pub fixed_topics: BTreeSet<String>,
+    /// For each broker that is down, whether and when its replicas are rebuilt, in words.
+    #[serde(default)]
+    pub outages: BTreeMap<i32, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! ListPartitionReassignments (KIP-455): the partitions that are being reassigned, with the added
 //! and removed replicas. Ottla's own tools also get the witnesses and the balancer's moves.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_broker_state::access::Reply;
@@ -33,7 +33,8 @@ pub(crate) fn handle(
     }
     let image = call.metadata_image();
     if request.unknown_tagged_fields.contains_key(&PLACEMENT_TAG)
-        && let Ok(report) = serde_json::to_vec(&placement(&image))
+        && let Ok(report) =
+            serde_json::to_vec(&placement(&image, call.broker.dynamic_config.outages()))
     {
         response
             .unknown_tagged_fields
@@ -79,8 +80,11 @@ pub(crate) fn handle(
     })
 }
 
-fn placement(image: &MetadataImage) -> PlacementReport {
-    let mut report = PlacementReport::default();
+fn placement(image: &MetadataImage, outages: BTreeMap<i32, String>) -> PlacementReport {
+    let mut report = PlacementReport {
+        outages,
+        ..PlacementReport::default()
+    };
     let mut moved = Vec::new();
     for topic in image.topics() {
         for (placed, partition) in topic.partitions.iter().zip(0..) {

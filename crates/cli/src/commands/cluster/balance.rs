@@ -252,12 +252,17 @@ fn lines(
             (true, 0) => "empty: run `ottla cluster decommission` to unregister this broker",
             (true, _) => "leaving",
         };
+        let state = match placement.outages.get(node) {
+            Some(_) if it.is_leaving => format!("down, and {state}"),
+            Some(outage) => format!("down: {outage}"),
+            None => state.to_owned(),
+        };
         vec![
             node.to_string(),
             it.replicas.to_string(),
             it.leaders.to_string(),
             it.witnesses.to_string(),
-            state.to_owned(),
+            state,
         ]
     });
     lines.push(String::new());

@@ -69,12 +69,16 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                 "check the broker's log, and its connections to the controller",
             ));
         } else if described.is_fenced {
+            let outage = survey.placement.outages.get(&node.0);
+            let outage = outage
+                .map(|it| format!("; while it is down, {it}"))
+                .unwrap_or_default();
             found.push(Warning.finding(
                 "broker-fenced",
                 format!("broker {node} at {address} is out of service"),
                 format!(
                     "check the broker's log and start the broker; if it is permanently lost, run \
-                     `ottla cluster decommission {node}`"
+                     `ottla cluster decommission {node}`{outage}"
                 ),
             ));
         } else if let Some(Err(Unanswered::Failed(reason))) = survey.log_dirs.get(&node) {

@@ -297,6 +297,9 @@ impl WaitForMovesArgs {
     }
 }
 
+const NOW_MANUAL: &str = "note: the balancer neither moves nor rebuilds partitions that you have placed, until you run \
+                          `ottla cluster balance --release TOPIC`";
+
 impl CancelMovesArgs {
     async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
@@ -312,6 +315,9 @@ impl CancelMovesArgs {
         );
         reassign(&client, &moves, ReplicaChoice::Manual).await?;
         message!("canceled {}", counted(moves.len(), "move"));
+        if !moves.is_empty() {
+            message!("{NOW_MANUAL}");
+        }
         Ok(())
     }
 }
@@ -325,6 +331,7 @@ impl SetLeaderArgs {
         let partitions = selection::partitions(&client, &self.partitions).await?;
         let moves = self.reordered(&client, &partitions).await?;
         reassign(&client, &moves, ReplicaChoice::Manual).await?;
+        message!("{NOW_MANUAL}");
         wait_for_moves(&client, |it| {
             partitions.contains(&TopicPartition::new(&*it.topic, it.partition))
         })

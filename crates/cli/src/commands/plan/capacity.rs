@@ -16,7 +16,7 @@ const TOPICS_SHOWN_MAX: usize = 10;
 
 /// Measure the produce load, and estimate the disk space and brokers needed for the topics' retention settings
 ///
-/// The byte rate is estimated as the record rate times the average size of a partition's records on disk. This
+/// The byte rate is the growth of the logs, but at most the record rate times the average size of a record on disk. This
 /// estimate is too low for compacted topics, which are assumed to stay at their current size. CPU usage and
 /// consumer traffic are not measured.
 #[derive(Args, Debug)]
@@ -45,8 +45,15 @@ impl PlanCapacityArgs {
         require_sizes_and_limits(&before)?;
         let led = before.partitions().filter(|(_, it)| it.leader.is_some());
         let partitions: Vec<_> = led.map(|(name, _)| name).collect();
-        let loads = self.load.measure(&client, &partitions).await?;
+        let begun = std::time::Instant::now();
+        let mut loads = self.load.measure(&client, &partitions).await?;
+        let seconds = begun.elapsed().as_secs_f64();
         let mut after = self.survey.take_from(&client).await?;
+        for (name, load) in &mut loads {
+            let grown = (after.size_bytes(name) as f64 - before.size_bytes(name) as f64) / seconds;
+            let is_written = grown > 0.0 && load.records_per_second > 0.0;
+            load.bytes_per_second = is_written.then_some(grown * self.load.growth);
+        }
         after.topics.retain(|it| owned.has_topic(&it.name));
         let forecast = forecast(&after, &loads);
         let mut output = Output::new();

@@ -84,8 +84,11 @@ pub(super) fn forecast(
     for (name, partition) in survey.partitions() {
         let bytes = survey.size_bytes(&name) as f64;
         let records_per_second = loads.get(&name).map_or(0.0, |it| it.records_per_second);
-        let rate =
-            records_per_second * bytes / loads.get(&name).map_or(1.0, |it| it.records.max(1.0));
+        // The average is the second choice, because the size includes records before the log start.
+        let rate = loads.get(&name).map_or(0.0, |it| {
+            let estimate = records_per_second * bytes / it.records.max(1.0);
+            it.bytes_per_second.map_or(estimate, |it| it.min(estimate))
+        });
         let at_retention = size_at_retention(bytes, rate, &survey.limits_of(&name.topic));
         let replicas = partition.replicas.len() as f64;
         let topic = topics.entry(name.topic.to_string()).or_default();
@@ -217,6 +220,7 @@ mod tests {
         let load = PartitionLoad {
             records_per_second: 1024.0,
             records: MIB,
+            bytes_per_second: None,
         };
         forecast(
             &survey,
@@ -267,6 +271,7 @@ mod tests {
         let load = PartitionLoad {
             records_per_second: 1024.0,
             records: MIB,
+            bytes_per_second: None,
         };
         let broker = forecast(&survey, &[(TopicPartition::new("t", 0), load)].into())
             .brokers

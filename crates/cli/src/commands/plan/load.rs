@@ -33,6 +33,8 @@ pub(super) struct PartitionLoad {
     pub(super) records_per_second: f64,
     /// The offsets that it spans afterwards.
     pub(super) records: f64,
+    /// With the growth. It is known if the log has become larger.
+    pub(super) bytes_per_second: Option<f64>,
 }
 
 impl LoadSampleArgs {
@@ -55,6 +57,7 @@ impl LoadSampleArgs {
             let load = PartitionLoad {
                 records_per_second: (end - before[&partition]).max(0.0) / seconds * self.growth,
                 records: (end - first[&partition]).max(0.0),
+                bytes_per_second: None,
             };
             (partition, load)
         };

@@ -186,6 +186,40 @@ fn a_broker_that_is_short_of_space_is_relieved_before_any_rate_is_known() {
 }
 
 #[test]
+fn full_brokers_leave_each_other_a_way_out() {
+    for seed in 0..64_u64 {
+        let sizes = Vec::from_iter((0..6).map(|it| 70 + (seed >> it) % 2));
+        let brokers = [(None, 150), (None, 150), (None, 150), (None, 2_000)];
+        let mut sized = SizedCluster::new(&brokers, 3, 2, &sizes);
+        sized.cluster.input.has_new_rates = false;
+        sized.run();
+        assert!(
+            sized.rooms().iter().all(|it| *it >= 0),
+            "{seed}: {:?}",
+            sized.rooms()
+        );
+    }
+}
+
+#[test]
+fn a_rebuild_does_not_wait_for_the_moves_of_an_administrator() {
+    let mut sized = SizedCluster::new(&[(None, 99); 5], 3, 3, &[1; 6]);
+    for partition in 0..4 {
+        let replicas = Some([2, 3, 4].map(NodeId).into());
+        let target = TargetReplicas {
+            topic: "t".into(),
+            partition,
+            replicas,
+        };
+        assert!(sized.cluster.reassign(target, None));
+    }
+    assert!(sized.cluster.plan().is_empty());
+    sized.kill(1);
+    sized.cluster.input.dead.insert(NodeId(1));
+    assert_eq!(sized.cluster.plan().len(), 4);
+}
+
+#[test]
 fn a_small_disk_gets_less_than_a_large_one() {
     let mut sized = SizedCluster::new(&[(None, 400), (None, 1_600)], 2, 1, &[20; 30]);
     sized.run();
