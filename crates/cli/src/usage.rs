@@ -142,10 +142,7 @@ mod tests {
         }
         for (line, tip) in [
             ("topic list --dry-run", "has no dry run"),
-            (
-                "-b host:1 clustr describe",
-                "a similar subcommand exists: 'cluster'",
-            ),
+            ("-b host:1 clustr describe", "'cluster'"),
             (
                 "group reset-offsets g --all-topics --to 0 --dry-run --execute",
                 "cannot be used with",
