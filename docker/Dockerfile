@@ -9,7 +9,7 @@
 ARG FILES=built
 
 # Slim has Rust, a C compiler and a C library: all that is needed.
-FROM rust:1.95-slim-bookworm AS built
+FROM rust:1.100-slim-bookworm AS built
 WORKDIR /source
 COPY . .
 # There is no .git in the context to tell it from.

@@ -18,17 +18,10 @@ pub fn key_store(file: &str) -> String {
 /// The directory of the build profile of the running program, such as `target/debug`.
 pub fn profile() -> PathBuf {
     let program = std::env::current_exe().expect("the operating system knows what it is running");
-    let directory = program
-        .parent()
-        .expect("a program lies in a folder")
-        .to_path_buf();
-    match directory.file_name() {
-        Some(name) if name == "deps" => directory
-            .parent()
-            .expect("cargo puts deps inside the profile's folder")
-            .to_path_buf(),
-        _ => directory,
-    }
+    // Cargo puts a test program into build/PACKAGE/HASH/out below that directory, and any other program directly into it.
+    let is_test = program.parent().is_some_and(|it| it.ends_with("out"));
+    let directory = program.ancestors().nth(if is_test { 5 } else { 1 });
+    directory.expect("cargo has built it").to_path_buf()
 }
 
 /// The cache that `cargo xtask compat-setup` fills: `OTTLA_COMPAT_DIR`, or `compat` in the build

@@ -33,5 +33,8 @@ pub mod wait;
 pub use broker::{BrokerKind, BrokerProcess, BrokerSettings};
 pub use cluster::ClusterProcesses;
 pub use requirement::Requirement;
+// Only the suites use it, but a dependency of tests alone cannot be optional.
+#[cfg(feature = "rdkafka")]
+use rdkafka as _;
 pub use suite::Suite;
 pub use tool::{Tool, ToolOutput};

@@ -30,15 +30,14 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
 
     // The length enters as Java's 32-bit int; longer keys do not exist there.
     let mut hash = SEED ^ bytes.len() as u32;
-    let mut words = bytes.chunks_exact(4);
-    for word in &mut words {
-        let mut mixed = u32::from_le_bytes(word.try_into().expect("a chunk of four"));
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        let mut mixed = u32::from_le_bytes(*word);
         mixed = mixed.wrapping_mul(MULTIPLIER);
         mixed ^= mixed >> SHIFT;
         mixed = mixed.wrapping_mul(MULTIPLIER);
         hash = hash.wrapping_mul(MULTIPLIER) ^ mixed;
     }
-    let rest = words.remainder();
     if !rest.is_empty() {
         let shifted = rest
             .iter()

@@ -58,7 +58,7 @@ impl RenewalLimit {
         let change = |next: fn(usize) -> Option<usize>| {
             let changed = self
                 .limit
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, next);
             changed.is_ok()
         };
         if waited > QUICK_RESPONSE {

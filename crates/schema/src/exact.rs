@@ -40,7 +40,7 @@ impl JsonNumbers {
     /// The text does not have to be valid JSON.
     pub fn of(json: &[u8]) -> JsonNumbers {
         let (mut numbers, mut token) = (BTreeSet::new(), String::new());
-        for byte in outside_strings(json).map(|it| it.1).chain([b' ']) {
+        for byte in outside_strings(json).map(|it| it.1).chain(*b" ") {
             if byte.is_ascii_digit() || b"+-.eE".contains(&byte) {
                 token.push(byte.into());
             } else if !token.is_empty() {

@@ -57,8 +57,8 @@ impl AbortedTxn {
             self.transaction.marker_offset.0,
             self.last_stable_offset.0,
         ];
-        for (slot, field) in bytes[2..].chunks_exact_mut(8).zip(fields) {
-            slot.copy_from_slice(&field.to_be_bytes());
+        for (slot, field) in bytes[2..].as_chunks_mut().0.iter_mut().zip(fields) {
+            *slot = field.to_be_bytes();
         }
         bytes
     }

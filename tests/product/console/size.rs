@@ -41,7 +41,6 @@ const PAGES: &[(&str, Option<usize>)] = &[
     ("/subjects/topic-00007-value/versions/latest", None),
 ];
 
-#[expect(clippy::print_stdout, reason = "the times are its result")]
 pub(crate) fn large_cluster() {
     let size = std::env::var("OTTLA_CONSOLE_SIZE")
         .map_or(SIZE_DEFAULT, |it| it.parse().expect("it is a number"));

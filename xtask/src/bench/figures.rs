@@ -134,7 +134,7 @@ impl BenchResults {
                     title,
                     kafka: format!("{} {unit}", rounded(kafka.median())?),
                     ottla: format!("{} {unit}", rounded(ottla.median())?),
-                    times_better: Some(ottla.times_better?).filter(|_| !ottla.is_level()),
+                    times_better: (!ottla.is_level()).then_some(ottla.times_better?),
                 })
             });
             headline.ok_or_else(|| {

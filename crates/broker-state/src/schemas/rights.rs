@@ -173,7 +173,7 @@ fn resource_name(subject: &SubjectName) -> String {
 }
 
 fn topic_of(subject: &SubjectName) -> Option<&str> {
-    let name = Some(subject.name()).filter(|_| subject.context() == DEFAULT_CONTEXT)?;
+    let name = (subject.context() == DEFAULT_CONTEXT).then_some(subject.name())?;
     let topic = name
         .strip_suffix("-value")
         .or_else(|| name.strip_suffix("-key"));

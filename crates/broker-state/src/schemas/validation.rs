@@ -77,7 +77,7 @@ struct FieldValidator<'a> {
     rule: SchemaRule,
     may_block: bool,
     /// With the schema, if bytes are checked.
-    accepted: SmallVec<[(SchemaName, Option<Arc<Schema>>); 2]>,
+    accepted: SmallVec<(SchemaName, Option<Arc<Schema>>), 2>,
     checked_bytes: usize,
 }
 
@@ -252,7 +252,7 @@ impl FieldValidator<'_> {
     #[cold]
     fn accept(&mut self, name: SchemaName) -> Result<usize, RecordProblem> {
         let registry = self.image.registry();
-        let keys: SmallVec<[SchemaKey; 1]> = match name {
+        let keys: SmallVec<SchemaKey, 1> = match name {
             SchemaName::Id(id) => [SchemaKey::new(DEFAULT_CONTEXT, id)].into(),
             SchemaName::Guid(guid) => registry.keys_with_guid(guid).cloned().collect(),
         };

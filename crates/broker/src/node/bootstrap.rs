@@ -259,8 +259,7 @@ pub(super) async fn register_broker(
             || config.cordoned_dirs.len() > config.other_dirs.len(),
         other_log_dirs: u16::try_from(config.other_dirs.len()).unwrap_or(u16::MAX),
         replicas_max: config.replicas_max,
-        generations: Some(state.generations)
-            .filter(|_| !PlantedBug::RejectedStartAdvances.is_active()),
+        generations: (!PlantedBug::RejectedStartAdvances.is_active()).then_some(state.generations),
     };
     retry_until_committed(|| metadata.bootstrap_cluster(found.clone())).await?;
     retry_until_committed(|| metadata.register(registration.clone())).await?;

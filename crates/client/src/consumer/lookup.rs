@@ -215,7 +215,7 @@ impl Client {
             _ => (vec![home], place.home_partitions(lookup, count)),
         };
         others.retain(|it| *it != home);
-        let first = Some(first).filter(|_| lookup.other_encodings.is_empty());
+        let first = lookup.other_encodings.is_empty().then_some(first);
         let numbers = listed.into_iter().map(|it| (it, true));
         let numbers = numbers.chain(others.into_iter().map(|it| (it, false)));
         let pages = numbers.map(move |(number, is_listed)| {

@@ -316,7 +316,7 @@ fn plan(
         image: Arc::clone(&image),
         routes,
         skipped: skipped_offsets(
-            Some(work.configs).filter(|_| !job.is_redrive),
+            (!job.is_redrive).then_some(work.configs),
             job.name.partition,
         ),
         rejections: progress.rejections.clone(),

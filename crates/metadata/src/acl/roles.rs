@@ -18,7 +18,7 @@ impl AclEntry {
         let is_membership = self.resource_type == ResourceType::User
             && self.pattern_type == PatternType::Literal
             && self.operation == Operation::All;
-        let role = Some(self.resource_name.as_str()).filter(|_| is_membership)?;
+        let role = is_membership.then_some(self.resource_name.as_str())?;
         role.starts_with(ROLE_PREFIX).then_some(role)
     }
 }

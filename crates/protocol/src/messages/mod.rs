@@ -1,7 +1,7 @@
 //! The message types of the supported APIs.
 //!
-//! Most are kafka-protocol's; their fields and nested types are in its modules, re-exported here. Those that
-//! it lacks, or whose newest version it lacks, are defined here with its traits:
+//! Most are kafka-protocol's; their fields and nested types are in its modules, re-exported here. These are
+//! defined here with its traits:
 //!
 //! - [`add_raft_voter`]: version 1;
 //! - [`api_versions`]: request of version 5; response of version 5;

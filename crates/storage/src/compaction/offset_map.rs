@@ -64,7 +64,7 @@ impl OffsetMap {
     /// The offset at which it has stopped: that key is new, and the map is full.
     pub(crate) fn put_all(&mut self, keys: &[(&[u8], Offset)]) -> Result<(), Offset> {
         for keys in keys.chunks(PREFETCH_KEYS) {
-            let hashes: SmallVec<[_; PREFETCH_KEYS]> =
+            let hashes: SmallVec<_, PREFETCH_KEYS> =
                 keys.iter().map(|(key, _)| self.hash(key)).collect();
             // Nothing depends on these loads, so their cache misses overlap.
             for hash in &hashes {

@@ -141,7 +141,7 @@ impl SegmentRepair {
             let frame = if is_gap {
                 self.part_of_gap(id, &frame)
             } else {
-                Some(frame).filter(|_| id.index == next_index)
+                (id.index == next_index).then_some(frame)
             };
             let Some(frame) = frame.filter(|frame| self.expected.matches(frame)) else {
                 break;

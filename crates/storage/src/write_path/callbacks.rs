@@ -29,7 +29,7 @@ pub(super) struct Submission {
     pub(super) done: CompletionCallback,
 }
 
-pub(super) type Submissions = SmallVec<[Submission; 1]>;
+pub(super) type Submissions = SmallVec<Submission, 1>;
 
 impl LogShared {
     /// Adds what was appended since the last submission to the backlog, and returns its size.

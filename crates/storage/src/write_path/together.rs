@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ottla_platform::work::Notifier;
 use smallvec::SmallVec;
 
-type Notifiers = SmallVec<[Arc<Notifier>; 2]>;
+type Notifiers = SmallVec<Arc<Notifier>, 2>;
 
 thread_local! {
     /// The threads to wake, while this thread is in [`submit_together`].

@@ -29,8 +29,8 @@ const INDEX_ENTRIES_PENDING: usize = 256;
 const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
 
 /// The files that a write has changed.
-pub(super) type WrittenFiles = SmallVec<[Arc<dyn DiskFile>; 1]>;
-type WriteSteps = SmallVec<[WriteStep; 1]>;
+pub(super) type WrittenFiles = SmallVec<Arc<dyn DiskFile>, 1>;
+type WriteSteps = SmallVec<WriteStep, 1>;
 
 /// Closes a segment and creates the next one.
 pub(crate) struct SegmentRoll {
@@ -65,7 +65,7 @@ pub(crate) struct WriteFrames {
     pub(crate) segment_bytes: u64,
     /// They are in the WAL, so no sync follows until the next checkpoint.
     pub(crate) is_logged: bool,
-    pub(crate) frames: SmallVec<[UnwrittenFrame; 1]>,
+    pub(crate) frames: SmallVec<UnwrittenFrame, 1>,
     segment: LogIndex,
 }
 

@@ -45,7 +45,7 @@ pub(crate) struct InlineWriteBackoff {
     /// A time of the monotonic clock, in microseconds.
     until_micros: AtomicU64,
     /// When each of the writes in progress began. There is at most one for each thread.
-    in_progress: Mutex<SmallVec<[Duration; 4]>>,
+    in_progress: Mutex<SmallVec<Duration, 4>>,
 }
 
 impl InlineWriteBackoff {
@@ -178,9 +178,9 @@ fn write_frames(dir: &DirShared, work: &WriteFrames, dirty: &mut WrittenFiles) -
     let end = start + u64::from(work.len);
     reserve(dir, &*file, &work.files, end, work.segment_bytes)?;
     let headers = work.frames.iter().map(UnwrittenFrame::header_with_crc);
-    let headers: SmallVec<[[u8; HEADER_LEN]; 8]> = headers.map(|header| header.encode()).collect();
+    let headers: SmallVec<[u8; HEADER_LEN], 8> = headers.map(|header| header.encode()).collect();
     let pairs = headers.iter().zip(&work.frames);
-    let mut slices: SmallVec<[IoSlice<'_>; 16]> = pairs
+    let mut slices: SmallVec<IoSlice<'_>, 16> = pairs
         .flat_map(|(header, it)| [IoSlice::new(header), IoSlice::new(&it.frame.payload)])
         .collect();
     file.write_vectored_at(&mut slices, start)?;

@@ -262,7 +262,7 @@ impl Copier {
         let pause = loop {
             match partition.log().pause_compaction() {
                 Some(pause) => {
-                    break Some(pause).filter(|_| !PlantedBug::FullCopyWithoutLock.is_active());
+                    break (!PlantedBug::FullCopyWithoutLock.is_active()).then_some(pause);
                 }
                 None if partition.is_leader() && self.catalog.may_write() => {
                     sleep(LOCK_RETRY_PAUSE).await

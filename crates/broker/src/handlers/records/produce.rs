@@ -146,7 +146,7 @@ struct PendingProduce {
     version: i16,
     /// Contains the final results of partitions that have one, and placeholders for the others.
     response: ProduceResponse,
-    waiting: SmallVec<[PendingPartition; 1]>,
+    waiting: SmallVec<PendingPartition, 1>,
     received: Instant,
     /// Set for versions whose response can contain them.
     hints: Option<LeaderAddresses>,

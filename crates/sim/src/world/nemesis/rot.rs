@@ -156,7 +156,7 @@ pub(in crate::world) fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf,
     for path in ["wal.0", "wal.1"].map(|name| Path::new(DATA_DIR).join(name)) {
         let bytes = disk.contents(&path).unwrap_or_default();
         let salt = bytes.get(18..26).filter(|salt| *salt != [0; 8]);
-        for (sector, position) in bytes.chunks_exact(512).zip((0..).step_by(512)) {
+        for (sector, position) in bytes.as_chunks::<512>().0.iter().zip((0..).step_by(512)) {
             if Some(&sector[4..12]) == salt {
                 rounds.insert(sector[12..20].to_vec(), (path.clone(), position));
             }

@@ -33,10 +33,10 @@ fn shown(response: &DescribeTopicPartitionsResponse) -> String {
             .map(|partition| partition.partition_index)
             .collect();
         let name = topic.name.as_ref().unwrap();
-        shown += &format!("{}:{numbers:?} ", &**name);
+        shown += &format!("{}:{numbers:?} ", **name);
     }
     if let Some(cursor) = &response.next_cursor {
-        shown += &format!("> {}:{}", &*cursor.topic_name, cursor.partition_index);
+        shown += &format!("> {}:{}", *cursor.topic_name, cursor.partition_index);
     }
     shown.trim_end().to_owned()
 }
