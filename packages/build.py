@@ -49,7 +49,7 @@ def write_wheel(directory: Path, version: str, processor: str, program: bytes, l
             f"Summary: {SUMMARY}",
             "License-Expression: Apache-2.0",
             *(f"License-File: {name}" for name in licences),
-            "Requires-Python: >=3.10",
+            "Requires-Python: >=3.14",
         ],
         "WHEEL": [
             "Wheel-Version: 1.0",
@@ -88,7 +88,7 @@ def write_npm_package(directory: Path, version: str, programs: Files, licences: 
         "main": "cluster.js",
         "types": "index.d.ts",
         "bin": {"ottla": "bin/ottla"},
-        "engines": {"node": ">=20"},
+        "engines": {"node": ">=26"},
     }
     files = {"package.json": (json.dumps(manifest, indent=2) + "\n").encode(), **licences}
     files["bin/ottla"] = (PACKAGES / "node/ottla.sh").read_bytes()

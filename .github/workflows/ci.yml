@@ -22,7 +22,17 @@ jobs:
       - run: rustup component add clippy rustfmt
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: tests/compat/go/go.mod
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
       - run: .ci/run
   macos:
     runs-on: macos-latest

@@ -10,7 +10,7 @@ from typing import Sequence
 from common.lab import ROOT, CannotRun, Lab, require, say
 
 CACHE = ROOT / "examples" / ".cache"
-INSTALL_JAVA = "install a JDK, version 17 or newer. On Debian, run: apt-get install default-jdk-headless"
+INSTALL_JAVA = "install a JDK, version 25 or newer. On Debian 13, run: apt-get install openjdk-25-jdk-headless"
 INSTALL_MAVEN = "install Maven. On Debian, run: apt-get install maven"
 # The programs are small and short-lived, so a quick start matters more than speed.
 SMALL = ["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]

@@ -25,7 +25,7 @@ use crate::shell::{self, CommandResult};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// With where to get each. The packages for tests need only the first.
 const NEEDED_PROGRAMS: [(&str, &str); 3] = [
-    ("python3", "install Python 3.11 or newer"),
+    ("python3", "install Python 3.14 or newer"),
     ("dpkg-deb", "install Debian's package dpkg"),
     ("helm", "see https://helm.sh"),
 ];
@@ -41,7 +41,7 @@ pub(crate) struct DistArgs {
     /// Leave out the packages for aarch64, even if its toolchain is installed
     #[arg(long)]
     native_only: bool,
-    /// Build only the Python wheel and the npm package, which need no other tool than Python 3.11
+    /// Build only the Python wheel and the npm package, which need no other tool than Python 3.14
     #[arg(long, conflicts_with = "prove")]
     test_packages_only: bool,
 }

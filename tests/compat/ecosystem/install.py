@@ -13,7 +13,7 @@ from common.jvm import CACHE
 from common.lab import CannotRun, require
 from trial import Trial
 
-INSTALL_NODE = "install Node.js 20 or newer, with npm. On Debian 13, run: apt-get install nodejs npm"
+INSTALL_NODE = "install Node.js 26 or newer, with npm: https://nodejs.org/en/download"
 DOWNLOAD_SECONDS_MAX = 1200
 
 

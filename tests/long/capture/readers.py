@@ -101,7 +101,7 @@ def azure(lab: Lab) -> None:
     """Reads a table in Azurite with pyiceberg."""
     folder, port, key = ROOT / "examples/.cache/azurite", free_port(), "dGVzdA=="
     if not folder.exists():
-        subprocess.run([require("npm", "apt-get install npm"), "install", "--silent", "--ignore-scripts", "--prefix", str(folder), "azurite@3.37.0"], check=True)
+        subprocess.run([require("npm", "apt-get install npm"), "install", "--silent", "--ignore-scripts", "--prefix", str(folder), "azurite@3.38.0"], check=True)
     command = [str(folder / "node_modules/.bin/azurite-blob"), "--blobHost", "127.0.0.1", "--blobPort", str(port)]
     log, endpoint = lab.directory / "azurite.log", f"http://127.0.0.1:{port}/test"
     options = ["--inMemoryPersistence", "--disableTelemetry", "--skipApiVersionCheck"]

@@ -7,7 +7,7 @@ use crate::shell::{self, CommandResult};
 
 /// The directory of the sources, relative to the workspace root.
 const SOURCES: &str = "tests/compat/go";
-const HINT: &str = "Go 1.26 or newer is needed (or 1.21, which downloads it with GOTOOLCHAIN=auto): \
+const HINT: &str = "Go 1.27 or newer is needed (or 1.21, which downloads it with GOTOOLCHAIN=auto): \
                     https://go.dev/dl; macOS: brew install go";
 
 /// Compiles the program, unless it was compiled from the same sources.

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use super::maven::Installed;
 use crate::shell::{self, CommandResult};
 
-/// The oldest Java version that the reference broker runs on.
-const MAJOR_VERSION_MIN: u32 = 17;
+/// The Java version that the suites are written for.
+const MAJOR_VERSION_MIN: u32 = 25;
 
 /// The directory of the suites' sources, relative to the workspace root.
 const SOURCES: &str = "tests/compat/java";
@@ -20,7 +20,8 @@ pub(crate) struct Jdk {
 impl Jdk {
     /// The JDK of JAVA_HOME, else the first one on PATH.
     pub(crate) fn find() -> CommandResult<Jdk> {
-        let hint = "Debian: apt-get install default-jdk-headless; macOS: brew install openjdk";
+        let hint =
+            "Debian 13: apt-get install openjdk-25-jdk-headless; macOS: brew install openjdk";
         let java = program("java").ok_or(format!("java is missing. {hint}"))?;
         let javac = program("javac").ok_or(format!("javac is missing. {hint}"))?;
         let output = shell::output_of(shell::command(&javac).arg("-version"))?;
@@ -63,7 +64,7 @@ pub(crate) fn compile_suites(
     std::fs::create_dir_all(&classes).map_err(io)?;
     shell::output_of(
         shell::command(&jdk.javac)
-            .args(["-Xlint:all,-processing", "-Werror", "--release", "17", "-d"])
+            .args(["-Xlint:all,-processing", "-Werror", "--release", "25", "-d"])
             .arg(&classes)
             .arg("-cp")
             .arg(compat_directory.join(&clients.directory).join("*"))

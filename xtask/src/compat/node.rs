@@ -10,8 +10,7 @@ use crate::shell::{self, CommandResult};
 const SOURCES: &str = "tests/compat/node";
 /// Sorted by name: the suites compute the same checksum to detect that the packages are out of date.
 const PACKAGE_LISTS: [&str; 2] = ["package-lock.json", "package.json"];
-const HINT: &str = "Node.js 20 or newer is needed. \
-                    Debian: apt-get install nodejs npm; macOS: brew install node";
+const HINT: &str = "Node.js 26 or newer is needed: https://nodejs.org/en/download";
 
 /// Installs the packages, unless they were installed from the same lists.
 pub(crate) fn install(compat_directory: &Path) -> CommandResult<ManifestEntry> {

@@ -8,8 +8,7 @@ use crate::shell::{self, CommandResult};
 
 /// The list of packages, relative to the workspace root.
 const REQUIREMENTS: &str = "tests/compat/python/requirements.txt";
-const HINT: &str = "Python 3.11 or newer is needed. \
-                    Debian: apt-get install python3-venv; macOS: brew install python";
+const HINT: &str = "Python 3.14 or newer is needed, with venv: https://www.python.org/downloads";
 
 /// Creates the environment, unless it exists with these packages.
 pub(crate) fn install(compat_directory: &Path) -> CommandResult<ManifestEntry> {
