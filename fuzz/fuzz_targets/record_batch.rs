@@ -4,10 +4,13 @@
 
 #![no_main]
 
+use std::ops::ControlFlow;
+
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
+use ottla_protocol::Offset;
 use ottla_protocol::records::{
-    Batch, CheckRules, Compression, CompressionError, TimestampType, check,
+    Batch, CheckRules, Compression, CompressionError, Record, RecordReaders, TimestampType, check,
 };
 
 const LIMIT_BYTES: usize = 1 << 20;
@@ -44,13 +47,41 @@ fn check_and_iterate(records: Bytes, rules: &CheckRules) {
     let batch = checked.into_batch();
     assert_eq!(batch.verify_crc(), Ok(()));
     let count = batch.header.record_count;
-    let records = match batch.records(LIMIT_BYTES) {
-        // The limit was one for each record.
-        Err(CompressionError::TooLarge { .. }) => return,
-        records => records.expect("it was checked"),
-    };
-    let offsets = records.map(|record| record.expect("it was checked").offset.0);
+    let records = batch.records(LIMIT_BYTES).expect("it was checked");
+    let offsets = records.map(|read| offset_of(&read).expect("it was checked").0);
     assert!(offsets.eq(0..i64::from(count)));
+}
+
+fn offset_of(read: &Result<Record, CompressionError>) -> Option<Offset> {
+    match read {
+        Ok(record) => Some(record.offset),
+        Err(CompressionError::Oversized(it)) => Some(it.head.offset),
+        Err(_) => None,
+    }
+}
+
+/// A reader that pauses after each record returns the same as one that does not, as long as the offsets ascend.
+fn read_in_steps(batch: &Batch, choice: u8) {
+    let limit_bytes = 1 << (choice % 20);
+    let Ok(records) = batch.records(limit_bytes) else {
+        return;
+    };
+    let (readers, mut next) = (RecordReaders::new(limit_bytes), batch.header.base_offset);
+    for expected in records.take(100) {
+        let Some(offset) = offset_of(&expected).filter(|it| (next..Offset::MAX).contains(it))
+        else {
+            break;
+        };
+        let mut step = readers.records(batch, next).expect("it has a reader");
+        let read = step.next().expect("it has this record");
+        assert_eq!(
+            read.map_err(|it| it.to_string()),
+            expected.map_err(|it| it.to_string())
+        );
+        next = offset.saturating_add(1);
+        step.pause(next, []);
+    }
+    let _ = batch.visit_keys(|_| ControlFlow::<()>::Continue(()));
 }
 
 fuzz_target!(|input: &[u8]| {
@@ -61,9 +92,7 @@ fuzz_target!(|input: &[u8]| {
     let records = Bytes::copy_from_slice(bytes);
     check_and_iterate(records.clone(), &rules);
     if let Ok(batch) = Batch::split_from(&mut records.clone()) {
-        if let Ok(unchecked) = batch.records(LIMIT_BYTES) {
-            unchecked.for_each(drop);
-        }
+        read_in_steps(&batch, choice);
         check_and_iterate(batch.with_length_and_crc().to_bytes(), &rules);
     }
 });

@@ -118,6 +118,8 @@ pub struct FetchComponents {
     /// Fetches that are waiting for records.
     pub purgatory: Purgatory,
     pub lookups: crate::key_lookup::KeyLookups,
+    /// For the features that read records inside the broker.
+    pub readers: ottla_protocol::records::RecordReaders,
 }
 
 /// The members and offsets of groups.

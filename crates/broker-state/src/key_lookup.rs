@@ -171,6 +171,11 @@ impl BrokerContext {
                     reason: "its records cannot be read from the object store".to_owned(),
                 }
             }
+            KeySearchError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+                LookupProblem::Unavailable {
+                    reason: error.to_string(),
+                }
+            }
             KeySearchError::Io(error) => {
                 if is_corruption(&error) {
                     partition.report_corruption();

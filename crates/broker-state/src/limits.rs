@@ -157,8 +157,8 @@ pub const SHARE_PEER_REQUESTS_MAX: usize = 256;
 /// Batches of dead letters that are in memory.
 pub const DEAD_LETTER_WRITES_AT_ONCE_MAX: usize = 8;
 
-/// A decompressed batch whose keys are needed for their order, or whose records are copied into dead letters.
-pub const SHARE_UNPACKED_BYTES_MAX: usize = 64 << 20;
+/// The records of a batch whose keys are needed for their order.
+pub const ORDERED_BATCH_RECORDS_MAX: i32 = 1 << 20;
 
 /// Pushes of client metrics that are being decoded. Each can take 60 times `telemetry.max.bytes`.
 pub const TELEMETRY_PUSHES_AT_ONCE_MAX: usize = 1;

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ottla_client::consumer::{ConsumerError, OffsetResetPolicy};
-use ottla_client::limits::DECOMPRESSED_BYTES_MAX;
+use ottla_client::consumer::{ConsumerError, FetchedRecordsIter, OffsetResetPolicy};
 use ottla_client::{
     Client, ClientError, Consumer, ConsumerConfig, IsolationLevel, OffsetSpec, StartFrom,
     TopicPartition,
 };
 use ottla_protocol::Offset;
-use ottla_protocol::records::{Batch, Record};
+use ottla_protocol::records::{Batch, RecordReaders};
 use tokio::time::{Instant, timeout_at};
 
 use crate::countdown::Countdown;
@@ -33,16 +32,9 @@ pub(crate) struct ScannedBatch {
 }
 
 impl ScannedBatch {
-    pub(crate) fn records(&self) -> Result<Vec<Record>, String> {
-        let corrupt = |error: &dyn std::fmt::Display| {
-            let offset = self.batch.header.base_offset;
-            format!("{} at offset {offset}: {error}", self.partition)
-        };
-        let records = self.batch.records(DECOMPRESSED_BYTES_MAX);
-        let records = records.map_err(|error| corrupt(&error))?;
-        let wanted = records.filter(|it| !it.as_ref().is_ok_and(|it| it.offset < self.from));
-        let all: Result<Vec<Record>, _> = wanted.collect();
-        all.map_err(|error| corrupt(&error))
+    pub(crate) fn records(&self) -> FetchedRecordsIter {
+        let (batches, readers) = (vec![self.batch.clone()], RecordReaders::default());
+        FetchedRecordsIter::new(self.partition.clone(), batches, self.from, &readers)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_protocol::records::RecordReaders;
 use ottla_security::secret::Secret;
 
 use crate::Address;
@@ -29,6 +30,8 @@ pub struct ClientConfig {
     pub metadata_age_max: Duration,
     /// The largest response accepted.
     pub response_bytes_max: usize,
+    /// The limit for a decompressed record, which a broker shares among its clients. By default there is none.
+    pub readers: RecordReaders,
     /// TLS and SASL (`security.protocol`, `ssl.…`, `sasl.…`).
     pub security: SecuritySettings,
     /// The schema registry's URL (`schema.registry.url`).
@@ -55,6 +58,7 @@ impl ClientConfig {
             },
             metadata_age_max: Duration::from_secs(300),
             response_bytes_max: crate::limits::RESPONSE_BYTES_MAX,
+            readers: RecordReaders::default(),
             security: SecuritySettings::default(),
             registry_url: None,
             registry_user_info: None,

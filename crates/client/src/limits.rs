@@ -19,9 +19,6 @@ pub const PRODUCE_IN_FLIGHT_MAX: usize = 5;
 /// Fetch results that wait for the consumer's caller.
 pub const FETCHED_QUEUE_MAX: usize = 4;
 
-/// The largest decompressed size of one batch.
-pub const DECOMPRESSED_BYTES_MAX: usize = 512 * 1024 * 1024;
-
 /// Requests about groups in flight at once, each to its coordinator.
 pub const GROUPS_IN_FLIGHT_MAX: usize = 16;
 

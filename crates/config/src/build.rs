@@ -18,7 +18,7 @@ use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
-use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, PRODUCERS, REPLICAS};
+use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, PRODUCERS, READER_RECORD, REPLICAS};
 use super::node;
 use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
@@ -320,6 +320,7 @@ pub(super) fn log(settings: &MergedSettings) -> LogSettings {
         flush,
         wal_bytes: settings.number("ottla.wal.bytes").unsigned_abs(),
         memory_budget_bytes: size(settings.number(BUDGET)),
+        reader_record_bytes_max: size(settings.number(READER_RECORD)),
         wal_start_after_syncs: settings
             .number("ottla.wal.start.after.syncs")
             .unsigned_abs(),
@@ -351,7 +352,7 @@ fn cleaner(settings: &MergedSettings) -> CleanerConfig {
             .max(1.0),
         memory_bytes: size(settings.number("log.cleaner.dedupe.buffer.size")),
         load_factor: settings.double("log.cleaner.io.buffer.load.factor"),
-        batch_bytes_max: size(settings.number(CLEANER_BATCH)),
+        record_bytes_max: size(settings.number(CLEANER_BATCH)),
     }
 }
 

@@ -195,6 +195,8 @@ pub struct LogSettings {
     pub wal_bytes: u64,
     /// `ottla.memory.budget.bytes`, which is divided among the log directories.
     pub memory_budget_bytes: usize,
+    /// `ottla.reader.record.bytes.max`.
+    pub reader_record_bytes_max: usize,
     /// `ottla.wal.start.after.syncs`.
     pub wal_start_after_syncs: u64,
     /// `ottla.background.bytes.per.second`.

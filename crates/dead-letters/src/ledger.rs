@@ -55,12 +55,7 @@ impl Ledger {
             client: client.clone(),
             group: group.to_owned(),
             exists: if_exists(client.admin().describe_topic(&partition.topic).await)?.is_some(),
-            reader: PartitionReader::new(
-                client,
-                partition,
-                Offset::ZERO,
-                limits.decompressed_bytes_max,
-            ),
+            reader: PartitionReader::new(client, partition, Offset::ZERO),
             replication_factor: replicas.and_then(|it| i16::try_from(it).ok()),
             next_entry: Offset::ZERO,
             after_gap_ms: None,

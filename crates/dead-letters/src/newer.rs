@@ -95,7 +95,6 @@ impl WatchedKeys {
         &mut self,
         client: &Client,
         end_max: Option<Offset>,
-        decompressed_bytes_max: usize,
     ) -> Result<bool, LetterError> {
         let mut is_complete = true;
         for (partition, watched) in &mut self.partitions {
@@ -106,12 +105,7 @@ impl WatchedKeys {
             let end = offset_of(client, partition, OffsetSpec::Latest).await?;
             is_complete &= end_max.is_none_or(|it| it <= end);
             let end = end_max.map_or(end, |it| it.min(end));
-            let mut reader = PartitionReader::new(
-                client,
-                partition.clone(),
-                watched.next,
-                decompressed_bytes_max,
-            );
+            let mut reader = PartitionReader::new(client, partition.clone(), watched.next);
             while let Some(record) = reader.next_before(end).await? {
                 if let Some(newest) = record
                     .key

@@ -51,8 +51,6 @@ pub struct LetterSelection {
 /// What the memory for one group's letters is bounded by.
 #[derive(Clone, Copy, Debug)]
 pub struct DeadLetterLimits {
-    /// Of one batch.
-    pub decompressed_bytes_max: usize,
     /// Of each set of letters. A block takes about 50 bytes, for up to 64 neighbouring records.
     pub blocks_max: usize,
     /// How many partitions with records of letters are read side by side.
@@ -147,12 +145,7 @@ impl DeadLetterQueue {
     ) -> LetterScan<'a> {
         let reader = |(partition, end): &(TopicPartition, Offset)| {
             (
-                PartitionReader::new(
-                    &self.client,
-                    partition.clone(),
-                    Offset::ZERO,
-                    self.limits.decompressed_bytes_max,
-                ),
+                PartitionReader::new(&self.client, partition.clone(), Offset::ZERO),
                 *end,
             )
         };
@@ -175,8 +168,8 @@ impl DeadLetterQueue {
         let Some((name, end)) = self.ends.iter().find(|it| it.0.partition == partition) else {
             return Ok(offsets.start);
         };
-        let (end, bytes_max) = (offsets.end.min(*end), self.limits.decompressed_bytes_max);
-        let mut reader = PartitionReader::new(&self.client, name.clone(), offsets.start, bytes_max);
+        let end = offsets.end.min(*end);
+        let mut reader = PartitionReader::new(&self.client, name.clone(), offsets.start);
         let mut handled_end = offsets.start;
         while let Some(record) = reader.next_before(end).await? {
             let offset = record.offset;
@@ -251,14 +244,8 @@ impl DeadLetterQueue {
             .iter()
             .position(|it| it.partition == *partition);
         let known = known.and_then(|index| self.readers.remove(index));
-        let mut reader = known.unwrap_or_else(|| {
-            PartitionReader::new(
-                &self.client,
-                partition.clone(),
-                offset,
-                self.limits.decompressed_bytes_max,
-            )
-        });
+        let mut reader =
+            known.unwrap_or_else(|| PartitionReader::new(&self.client, partition.clone(), offset));
         let record = reader.record_at(offset).await;
         self.readers.push_front(reader);
         self.readers.truncate(self.limits.readers_max);

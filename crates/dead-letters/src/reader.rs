@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use ottla_client::consumer::{ConsumerError, FetchedRecordsIter};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_platform::work::blocking;
-use ottla_protocol::records::{Batch, Compression, Record, RecordIter};
+use ottla_protocol::records::{Compression, Record};
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::error::LetterError;
+
+/// Records are decoded in portions that end with the one that reaches this size.
+const PORTION_BYTES: usize = 512 << 10;
 
 pub(crate) struct PartitionReader {
     client: Client,
@@ -16,29 +20,20 @@ pub(crate) struct PartitionReader {
     position: Offset,
     /// The end of the batches that were read.
     pub(crate) read_to: Offset,
-    batches: VecDeque<Batch>,
-    /// The rest of a batch, with its first offset.
-    records: Option<(Offset, RecordIter)>,
-    next: Option<Record>,
-    decompressed_bytes_max: usize,
+    /// The rest of those batches, and whether any is compressed.
+    records: Option<(FetchedRecordsIter, bool)>,
+    portion: VecDeque<Result<Record, ConsumerError>>,
 }
 
 impl PartitionReader {
-    pub(crate) fn new(
-        client: &Client,
-        partition: TopicPartition,
-        from: Offset,
-        decompressed_bytes_max: usize,
-    ) -> Self {
+    pub(crate) fn new(client: &Client, partition: TopicPartition, from: Offset) -> Self {
         PartitionReader {
             client: client.clone(),
             partition,
             position: from,
             read_to: from,
-            batches: VecDeque::new(),
             records: None,
-            next: None,
-            decompressed_bytes_max,
+            portion: VecDeque::new(),
         }
     }
 
@@ -46,18 +41,27 @@ impl PartitionReader {
     pub(crate) async fn next_before(&mut self, end: Offset) -> Result<Option<Record>, LetterError> {
         loop {
             tokio::task::coop::consume_budget().await;
-            match self.peek()? {
-                Some(offset) if offset >= end => return Ok(None),
-                Some(offset) if offset >= self.position => {
-                    self.position = Offset(offset.0.saturating_add(1));
-                    return Ok(self.next.take());
+            let offset = match self.portion.front() {
+                Some(Ok(record)) => record.offset,
+                Some(Err(ConsumerError::Oversized { record, .. })) => record.head.offset,
+                Some(Err(error)) => {
+                    return Err(LetterError::Failed(format!("cannot read {error}")));
                 }
-                Some(_) => self.next = None,
-                None => match self.batches.pop_front() {
-                    Some(batch) => self.unpack(batch).await?,
-                    None if self.read_to >= end || !self.read().await? => return Ok(None),
-                    None => {}
-                },
+                None => {
+                    if !self.decode().await? && (self.read_to >= end || !self.read().await?) {
+                        return Ok(None);
+                    }
+                    continue;
+                }
+            };
+            if offset >= end {
+                return Ok(None);
+            } else if let Some(read) = self.portion.pop_front().filter(|_| offset >= self.position)
+            {
+                self.position = offset.saturating_add(1);
+                return read
+                    .map(Some)
+                    .map_err(|it| LetterError::Failed(format!("cannot read {it}")));
             }
         }
     }
@@ -68,49 +72,36 @@ impl PartitionReader {
         offset: Offset,
     ) -> Result<Option<Record>, LetterError> {
         if offset < self.position || offset > self.read_to {
-            *self = PartitionReader::new(
-                &self.client,
-                self.partition.clone(),
-                offset,
-                self.decompressed_bytes_max,
-            );
+            *self = PartitionReader::new(&self.client, self.partition.clone(), offset);
         }
         self.position = offset;
         self.next_before(Offset(offset.0.saturating_add(1))).await
     }
 
-    /// The offset of the batch's next record.
-    fn peek(&mut self) -> Result<Option<Offset>, LetterError> {
-        if let (None, Some((at, records))) = (&self.next, &mut self.records) {
-            let (at, next) = (*at, records.next().transpose());
-            self.next = next.map_err(|error| self.corrupt(at, &error))?;
-        }
-        Ok(self.next.as_ref().map(|it| it.offset))
-    }
-
-    async fn unpack(&mut self, batch: Batch) -> Result<(), LetterError> {
-        self.records = None;
-        if batch.header.attributes.is_control() || batch.header.next_offset() <= self.position {
-            return Ok(());
-        }
-        let (at, bytes_max) = (batch.header.base_offset, self.decompressed_bytes_max);
-        // In a broker, this thread also answers its probes.
-        let records = if batch.header.attributes.compression() != Some(Compression::None) {
-            blocking(move || batch.records(bytes_max))
-                .await
-                .map_err(LetterError::failed)?
-        } else {
-            batch.records(bytes_max)
+    /// Fills the portion. Returns false if the batches that were read have no more records.
+    async fn decode(&mut self) -> Result<bool, LetterError> {
+        let Some((mut records, is_compressed)) = self.records.take() else {
+            return Ok(false);
         };
-        self.records = Some((at, records.map_err(|error| self.corrupt(at, &error))?));
-        Ok(())
-    }
-
-    fn corrupt(&self, at: Offset, error: &dyn std::error::Error) -> LetterError {
-        LetterError::Failed(format!(
-            "cannot read {} at offset {at}: {error}",
-            self.partition
-        ))
+        records.skip_to(self.position);
+        let work = move || {
+            let (mut portion, mut bytes) = (VecDeque::new(), 0);
+            for read in records.by_ref() {
+                bytes += read.as_ref().map_or(PORTION_BYTES, Record::memory_bytes);
+                portion.push_back(read);
+                if bytes >= PORTION_BYTES {
+                    return (portion, Some((records, is_compressed)));
+                }
+            }
+            (portion, None)
+        };
+        // In a broker, this thread also answers its probes.
+        (self.portion, self.records) = if is_compressed {
+            blocking(work).await.map_err(LetterError::failed)?
+        } else {
+            work()
+        };
+        Ok(!self.portion.is_empty())
     }
 
     /// Returns whether it has come further.
@@ -123,11 +114,15 @@ impl PartitionReader {
             .await
         {
             Ok(read) => {
-                self.read_to = read
-                    .batches
-                    .last()
-                    .map_or(from, |it| it.header.next_offset());
-                self.batches = read.batches.into();
+                let mut batches = read.batches;
+                self.read_to = batches.last().map_or(from, |it| it.header.next_offset());
+                batches.retain(|it| !it.header.attributes.is_control());
+                let mut codecs = batches.iter().map(|it| it.header.attributes.compression());
+                let is_compressed = codecs.any(|it| it != Some(Compression::None));
+                let readers = &self.client.config().readers;
+                let records =
+                    FetchedRecordsIter::new(self.partition.clone(), batches, from, readers);
+                self.records = Some((records, is_compressed));
             }
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 self.read_to = offset_of(&self.client, &self.partition, OffsetSpec::Earliest)

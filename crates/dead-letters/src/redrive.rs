@@ -237,9 +237,8 @@ impl<'a> Redrive<'a> {
     }
 
     async fn read_newer(&mut self) -> Result<(), LetterError> {
-        let bytes_max = self.queue.limits.decompressed_bytes_max;
         self.newer
-            .read_before(&self.queue.client, None, bytes_max)
+            .read_before(&self.queue.client, None)
             .await
             .map(drop)
     }

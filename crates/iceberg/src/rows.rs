@@ -212,10 +212,19 @@ impl RowDecoder {
         }
         let (source, error) = ((partition, record, schema_id), decoded.error.as_deref());
         if let Err(reason) = take(&self.row(source, decoded.value, error)) {
-            take(&self.row(source, None, Some(&reason.to_string())))
-                .expect("a row without a value is always taken");
+            self.fail(source, &reason.to_string(), take);
         }
         Ok(())
+    }
+
+    /// Passes a row to `take` that has a reason instead of the decoded value. The record comes with its partition and schema ID.
+    pub fn fail(
+        &self,
+        source: (i32, &Record, Option<i32>),
+        reason: &str,
+        mut take: impl FnMut(&Row<'_>) -> Result<(), RowTooLarge>,
+    ) {
+        take(&self.row(source, None, Some(reason))).expect("a row without a value is always taken");
     }
 
     fn without_schema<'a>(
@@ -312,7 +321,7 @@ impl RowDecoder {
             valid_timestamp(record).map_or(DataValue::Null, |it| DataValue::Integer(it * 1000)),
             bytes(record.key.as_deref()),
             DataValue::List(record.headers.iter().map(header).collect()),
-            DataValue::Boolean(record.value.is_none()),
+            DataValue::Boolean(record.value.is_none() && error.is_none()),
             schema_id.map_or(DataValue::Null, |it| DataValue::Integer(it.into())),
             bytes(error.map(str::as_bytes)),
             bytes(error.and(record.value.as_deref())),

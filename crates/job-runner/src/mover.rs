@@ -10,6 +10,7 @@ use std::ops::{ControlFlow, Range};
 use ottla_job_rules::output::DueRecord;
 use ottla_job_rules::position::{Arrival, Position, Timer};
 use ottla_protocol::Offset;
+use ottla_protocol::records::RecordParts;
 use ottla_replication::Partition;
 use ottla_storage::{DueCursor, Expectation, ExpectedOffsets, KeyHash, Log};
 
@@ -160,19 +161,24 @@ impl Mover {
             self.tail_offsets.start = cursor.end;
         }
         if self.tail_offsets.end < seen {
-            let end = log.visit_committed(self.tail_offsets.end, stable_end, |record| {
-                let timer = Timer {
-                    due_ms: record.timestamp,
-                    offset: record.offset,
-                };
-                self.tail
-                    .extend(Some(timer).filter(|it| self.position.is_pending(*it)));
-                if record.offset < seen {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                }
-            })?;
+            let end = log.visit_committed(
+                self.tail_offsets.end,
+                stable_end,
+                RecordParts::WithoutValue,
+                |record| {
+                    let timer = Timer {
+                        due_ms: record.timestamp,
+                        offset: record.offset,
+                    };
+                    self.tail
+                        .extend(Some(timer).filter(|it| self.position.is_pending(*it)));
+                    if record.offset < seen {
+                        ControlFlow::Continue(())
+                    } else {
+                        ControlFlow::Break(())
+                    }
+                },
+            )?;
             self.tail_offsets.end = end.min(seen);
         }
         Ok(cursor)
@@ -190,40 +196,45 @@ impl Mover {
         if self.position.seen() >= ends.start {
             return Ok(None);
         }
-        let next = log.visit_committed(self.position.seen(), ends.end, |record| {
-            let (timer, size) = (
-                Timer {
-                    due_ms: record.timestamp,
-                    offset: record.offset,
-                },
-                DueRecord::size_of(&record),
-            );
-            let is_due = timer <= self.position.lowest_mark() && timer.due_ms <= request.now_ms;
-            step.blocked_at =
-                Some(timer.offset).filter(|it| is_due && request.blocked.contains(it));
-            count += 1;
-            if count > STEP_TIMERS_MAX
-                || step.blocked_at.is_some()
-                || (is_due && !step.has_room(request, size))
-            {
-                return ControlFlow::Break(());
-            }
-            match self.position.arrive(timer, request.now_ms) {
-                Arrival::Due => {
-                    step.records.push(DueRecord::copy_of(&record));
-                    step.bytes += size;
-                }
-                Arrival::Pending if timer.offset >= self.tail_offsets.start => {
-                    _ = self.tail.insert(timer)
-                }
-                Arrival::Pending => {}
-                Arrival::Postponed => {
-                    postponed_ms = Some(timer.due_ms);
+        let next = log.visit_committed(
+            self.position.seen(),
+            ends.end,
+            RecordParts::Whole,
+            |record| {
+                let (timer, size) = (
+                    Timer {
+                        due_ms: record.timestamp,
+                        offset: record.offset,
+                    },
+                    DueRecord::size_of(&record),
+                );
+                let is_due = timer <= self.position.lowest_mark() && timer.due_ms <= request.now_ms;
+                step.blocked_at =
+                    Some(timer.offset).filter(|it| is_due && request.blocked.contains(it));
+                count += 1;
+                if count > STEP_TIMERS_MAX
+                    || step.blocked_at.is_some()
+                    || (is_due && !step.has_room(request, size))
+                {
                     return ControlFlow::Break(());
                 }
-            }
-            ControlFlow::Continue(())
-        })?;
+                match self.position.arrive(timer, request.now_ms) {
+                    Arrival::Due => {
+                        step.records.push(DueRecord::copy_of(&record));
+                        step.bytes += size;
+                    }
+                    Arrival::Pending if timer.offset >= self.tail_offsets.start => {
+                        _ = self.tail.insert(timer)
+                    }
+                    Arrival::Pending => {}
+                    Arrival::Postponed => {
+                        postponed_ms = Some(timer.due_ms);
+                        return ControlFlow::Break(());
+                    }
+                }
+                ControlFlow::Continue(())
+            },
+        )?;
         self.position.skip_to(next);
         self.tail_offsets.end = self.tail_offsets.end.max(next);
         Ok(postponed_ms)
@@ -321,7 +332,7 @@ fn read_records(log: &Log, timers: &[Timer]) -> io::Result<(Vec<DueRecord>, usiz
         0,
     );
     offsets.sort_unstable();
-    log.visit_at(&offsets, |record| {
+    log.visit_at(&offsets, RecordParts::Whole, |record| {
         bytes += DueRecord::size_of(&record);
         records.push(DueRecord::copy_of(&record));
         if bytes > STEP_BYTES_MAX {

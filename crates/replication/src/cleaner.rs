@@ -43,8 +43,8 @@ pub struct CleanerConfig {
     pub memory_bytes: usize,
     /// How full that memory may become (`log.cleaner.io.buffer.load.factor`).
     pub load_factor: f64,
-    /// The largest size to which a batch is decompressed (`ottla.cleaner.batch.bytes.max`).
-    pub batch_bytes_max: usize,
+    /// The largest size to which a record is decompressed (`ottla.cleaner.batch.bytes.max`).
+    pub record_bytes_max: usize,
 }
 
 /// Counters of the log cleaner.
@@ -198,7 +198,7 @@ impl Cleaner {
             now_ms: self.clock.now_ms(),
             memory_bytes: pace.memory_bytes / pace.threads.max(1),
             load_factor: pace.load_factor,
-            batch_bytes_max: pace.batch_bytes_max,
+            record_bytes_max: pace.record_bytes_max,
             deletable_below: self.compacted_by_all(partition).await?,
         };
         let log = partition.log().clone();
@@ -278,7 +278,7 @@ impl Cleaner {
         if is_resource_exhausted(error) {
             tracing::warn!(%partition, "The disk is full: the log cannot be compacted completely, because the live records of a segment do not fit into the free space; if the disk stays full, enlarge the volume, or delete data of other topics");
         } else if error.kind() == io::ErrorKind::FileTooLarge {
-            tracing::warn!(%partition, %error, "The log cannot be compacted, because it has a batch that is too large when decompressed; raise ottla.cleaner.batch.bytes.max, and the broker's memory limit if it has one");
+            tracing::warn!(%partition, %error, "The log cannot be compacted, because it has a record that is too large when decompressed; raise ottla.cleaner.batch.bytes.max, and the broker's memory limit if it has one");
         } else {
             tracing::warn!(%partition, %error, "Could not compact the log; trying again in a minute");
         }

@@ -367,7 +367,7 @@ async fn compaction_respects_its_rate() {
         bytes_per_second: 1_000.0,
         memory_bytes: 1 << 20,
         load_factor: 0.9,
-        batch_bytes_max: 1 << 20,
+        record_bytes_max: 1 << 20,
     };
     let cleaner = harness.groups.cleaner(pace);
     let stats = cleaner.stats();

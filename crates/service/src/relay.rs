@@ -67,6 +67,7 @@ impl Relay {
         let seed = Some(self.broker.random.lock().next_u64());
         let config = change(ClientConfig {
             call_timeout: CALL_TIMEOUT,
+            readers: self.broker.fetches.readers.clone(),
             seed,
             ..ClientConfig::new(me.map(|me| me.address.clone()).into_iter().collect())
         });

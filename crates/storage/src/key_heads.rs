@@ -15,8 +15,6 @@ use crate::append_outcome::Rejection;
 
 /// With more keys, the heads are dropped, and loaded again when the runs have caught up.
 const KEYS_MAX: usize = 1 << 20;
-/// Of one decompressed record.
-const RECORD_BYTES_MAX: usize = 256 << 20;
 
 /// 128 bits, so that two keys never have the same hash by chance.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -123,7 +121,7 @@ impl KeyHeads {
             &mut self.decided
         };
         let mut last = None;
-        let visited = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
+        let visited = batch.visit_keys(|record| {
             if let Some(key) = record.key {
                 newest.insert(KeyHash::of(key), record.offset);
             }

@@ -185,7 +185,7 @@ fn is_rewritten(batch: &Batch) -> bool {
 fn records_of(batch: &Batch) -> Value {
     let text = |bytes: Option<bytes::Bytes>| bytes.map(|bytes| hex(&bytes));
     let records = batch.records(1 << 20).expect("the scenario has sent it");
-    let one = |record: std::io::Result<Record>| {
+    let one = |record: Result<Record, _>| {
         let record = record.expect("the scenario has sent it");
         json!({ "Offset": record.offset, "Time": record.timestamp, "Key": text(record.key), "Value": text(record.value) })
     };

@@ -179,7 +179,7 @@ impl ReaderTask {
         let (reader, message) = (self.reader, error.to_string());
         let kind = match error {
             ConsumerError::OutOfRange { .. } => "offset out of range",
-            ConsumerError::Corrupt { .. } => "corrupt",
+            ConsumerError::Corrupt { .. } | ConsumerError::Oversized { .. } => "corrupt",
             ConsumerError::Rejected { code, .. } => code.name(),
             ConsumerError::Lookup { .. } => "lookup",
             ConsumerError::Finished => "finished",

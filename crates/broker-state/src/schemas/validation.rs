@@ -189,7 +189,7 @@ impl BatchValidation {
         });
         let why = match (visited, rejected.first()) {
             (Ok(ControlFlow::Break(Some(unfinished))), _) => return Err(unfinished),
-            (Err(CompressionError::TooLarge { .. }), _) if effort != Effort::LargeRecords => {
+            (Err(CompressionError::Oversized(_)), _) if effort != Effort::LargeRecords => {
                 return Err(Unfinished::LargeRecord);
             }
             (Ok(_), None) => return Ok(Ok(())),

@@ -1,8 +1,6 @@
 //! Reads and writes the records of a state machine on its partition. The records of one step are
 //! one batch.
 
-use std::io;
-
 use ottla_protocol::records::{
     Batch, BatchBuilder, BatchError, Batches, CheckedBatch, Compression, CompressionError,
     NO_SEQUENCE, ProducerStamp,
@@ -32,9 +30,6 @@ pub enum ShardLogError {
         offset: Offset,
         source: CompressionError,
     },
-    /// The records of a batch cannot be parsed.
-    #[error("cannot parse the batch at offset {offset}: {source}")]
-    Records { offset: Offset, source: io::Error },
     /// This version does not know the record.
     #[error("cannot decode the record at offset {offset}: {source}")]
     Record {
@@ -143,7 +138,7 @@ fn load_batch<M: LoggedStateMachine>(
         .records(UNPACKED_BYTES_MAX)
         .map_err(|source| ShardLogError::Unpack { offset, source })?;
     for entry in records {
-        let entry = entry.map_err(|source| ShardLogError::Records { offset, source })?;
+        let entry = entry.map_err(|source| ShardLogError::Unpack { offset, source })?;
         let offset = entry.offset;
         let record = M::decode(entry.key.as_deref(), entry.value.as_deref())
             .map_err(|source| ShardLogError::Record { offset, source })?;

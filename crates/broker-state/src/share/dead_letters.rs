@@ -9,28 +9,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_job_rules::redriven::note_timestamp;
+use ottla_metadata::config::TopicCompression;
 use ottla_metadata::operations::TopicSpec;
 use ottla_platform::work::blocking;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
-use ottla_protocol::frame_part::FramePart;
-use ottla_protocol::records::{
-    Batch, BatchBuilder, Batches, Compression, HEADER_LEN, Record, check,
-};
+use ottla_protocol::records::{Batch, BatchBuilder, Compression, HEADER_LEN, Record, check};
 use ottla_protocol::{ErrorCode, Offset, TopicId};
-use ottla_replication::{FetchIsolation, Partition};
 use ottla_share::dead_letter::{HEADERS, LetterHeaders};
 use ottla_share::partition::DeadRecords;
-use ottla_storage::ReadError;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::coordinator::{ShareFailure, leader_of, led_here};
 use super::group_config::ShareGroupConfig;
 use super::hosted::HostedSharePartition;
+use super::letter_records::LetterRecords;
 use super::rpc::{self, ShareRequest};
 use crate::context::BrokerContext;
 use crate::errors::{PartitionProduceError, append_error};
 use crate::internal_topics::create_topic;
-use crate::limits::{SHARE_RETRY_BACKOFF, SHARE_UNPACKED_BYTES_MAX};
+use crate::limits::SHARE_RETRY_BACKOFF;
 use crate::min_in_sync::check_min_in_sync;
 use crate::partitions::PartitionId;
 
@@ -47,7 +44,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// What the letters of one batch have in common.
 struct LetterWriter {
-    log: Partition,
+    records: LetterRecords,
     topic: String,
     partition: String,
     group: String,
@@ -55,11 +52,15 @@ struct LetterWriter {
     copies_records: bool,
     /// For a push subscription, why the last request for each record has failed.
     push_failures: BTreeMap<Offset, String>,
-    /// Of a batch in the dead-letter topic.
-    bytes_max: usize,
+    limits: LetterLimits,
     now_ms: i64,
-    /// What is left of the batch that was read last, and its end.
-    read: (std::vec::IntoIter<Record>, Offset),
+}
+
+/// What the dead-letter topic accepts.
+struct LetterLimits {
+    batch_bytes_max: usize,
+    /// Of a letter that is compressed. It is 0 if the topic would compress it again.
+    decompressed_bytes_max: usize,
 }
 
 pub(super) async fn write_all(
@@ -134,7 +135,7 @@ async fn write(
     if name.is_empty() {
         return Ok(Offset::MAX);
     }
-    let (target, bytes_max) = find_target(broker, name, key.partition).await?;
+    let (target, limits) = find_target(broker, name, key.partition).await?;
     let _place = broker.share.manager.dead_letter_writes.acquire().await;
     let image = broker.metadata_cache.current();
     let source = image
@@ -144,11 +145,11 @@ async fn write(
         .first()
         .filter(|_| config.copies_records)
         .map(|it| it.offsets.start);
-    let read = download(broker, &hosted.log, first)
+    let records = LetterRecords::open(broker, &hosted.log, first)
         .await
         .map_err(|error| format!("the records cannot be read: {error}"))?;
     let writer = LetterWriter {
-        log: hosted.log.clone(),
+        records,
         topic: source.name.to_string(),
         partition: key.partition.to_string(),
         group: key.group_id.clone(),
@@ -158,9 +159,8 @@ async fn write(
             .statuses
             .jobs
             .push_failures_of(&key.group_id, (key.topic_id, key.partition)),
-        bytes_max,
+        limits,
         now_ms: broker.clock.now_ms(),
-        read,
     };
     let built = blocking(move || writer.batch(&dead)).await;
     let (batch, end) = built
@@ -183,12 +183,12 @@ async fn write(
     Ok(end)
 }
 
-/// The partition for the letters of a partition, and its limit for batches.
+/// The partition for the letters of a partition, and its limits.
 async fn find_target(
     broker: &BrokerContext,
     name: &str,
     source_partition: i32,
-) -> Result<(PartitionId, usize), String> {
+) -> Result<(PartitionId, LetterLimits), String> {
     let config = Arc::clone(&broker.dynamic_config.watch_broker_config().borrow());
     let prefix = &config.share_groups.dead_letter_prefix;
     if !name.starts_with(prefix) {
@@ -231,8 +231,15 @@ async fn find_target(
     let count = i32::try_from(topic.partitions.len())
         .unwrap_or(i32::MAX)
         .max(1);
-    let bytes_max = usize::try_from(config.max_message_bytes.min(config.segment_bytes));
-    Ok(((topic.id, source_partition % count), bytes_max.unwrap_or(0)))
+    let size = |bytes| usize::try_from(bytes).unwrap_or(0);
+    let limits = LetterLimits {
+        batch_bytes_max: size(config.max_message_bytes.min(config.segment_bytes)),
+        decompressed_bytes_max: match config.compression {
+            TopicCompression::Producer => size(config.max_decompressed_message_bytes),
+            _ => 0,
+        },
+    };
+    Ok(((topic.id, source_partition % count), limits))
 }
 
 /// Appends a batch as for a producer with acks=all.
@@ -264,70 +271,87 @@ pub(super) async fn append_here(
 impl LetterWriter {
     /// The letters of the first records, and the offset below which those are. Blocks.
     fn batch(mut self, dead: &[DeadRecords]) -> std::io::Result<(Bytes, Offset)> {
-        let mut builder = BatchBuilder::new(Compression::None);
+        let (mut builder, mut end) = (BatchBuilder::new(Compression::None), Offset::ZERO);
         let all = dead.iter().flat_map(|it| {
             (it.offsets.start.0..it.offsets.end.0).map(move |offset| (Offset(offset), it))
         });
-        let mut end = Offset::MAX;
         for (offset, dead) in all {
-            let is_added = match self.add(&mut builder, offset, dead) {
+            let is_first = builder.record_count() == 0;
+            let mut letter = match self.letter(offset, dead) {
                 // The next batch of letters begins with its download.
-                Err(error)
-                    if error.kind() == std::io::ErrorKind::WouldBlock
-                        && builder.record_count() > 0 =>
-                {
-                    false
-                }
-                added => added?,
+                Err(error) if error.kind() == std::io::ErrorKind::WouldBlock && !is_first => break,
+                letter => letter?,
             };
-            if !is_added {
-                end = offset;
+            let room = self
+                .limits
+                .batch_bytes_max
+                .saturating_sub(HEADER_LEN + letter.own_bytes);
+            let record_bytes = letter.record.as_ref().map_or(0, size_bytes);
+            if !is_first
+                && builder.uncompressed_size_bytes() + record_bytes > room.min(BATCH_BYTES_MAX)
+            {
                 break;
             }
+            end = offset.saturating_add(1);
+            if record_bytes > room {
+                if let Some(batch) = self.compressed(&letter, record_bytes)? {
+                    self.records.pause(end);
+                    return Ok((batch.to_bytes(), end));
+                }
+                letter.leave_out(&"it exceeds the dead-letter topic's max.message.bytes");
+            }
+            self.push(&mut builder, &letter);
         }
+        self.records.pause(end);
         Ok((builder.build()?.to_bytes(), end))
     }
 
-    /// Returns whether the letter fits. The first one always does, if need be without its record.
-    fn add(
-        &mut self,
-        to: &mut BatchBuilder,
-        offset: Offset,
-        dead: &DeadRecords,
-    ) -> std::io::Result<bool> {
+    fn letter<'a>(&mut self, offset: Offset, dead: &'a DeadRecords) -> std::io::Result<Letter<'a>> {
         let reason = match self.push_failures.get(&offset) {
             Some(failure) => format!("Attempt {} failed because {failure}.", dead.delivery_count),
             None => dead.reason.clone(),
         };
         let own_bytes = [&self.topic, &self.group, &self.source, &reason].map(String::len);
-        let own_bytes = own_bytes.iter().sum::<usize>() + HEADERS.len() * 2 * FRAME_BYTES;
-        let room = self.bytes_max.saturating_sub(HEADER_LEN + own_bytes);
-        let (record, remark) = if self.copies_records {
-            let mut record = self.record_at(offset)?;
-            if let Some(record) = record
-                .as_mut()
-                .filter(|_| self.group.starts_with(ID_PREFIX))
-            {
-                note_timestamp(record, &self.topic);
-            }
-            match record {
-                None => (
-                    None,
-                    " The record is not copied: it is no longer in its topic.",
-                ),
-                Some(record) if size_bytes(&record) > room => (
-                    None,
-                    " The record is not copied: it exceeds the dead-letter topic's max.message.bytes.",
-                ),
-                record => (record, ""),
-            }
-        } else {
-            (None, "")
+        let mut letter = Letter {
+            offset,
+            dead,
+            own_bytes: own_bytes.iter().sum::<usize>() + HEADERS.len() * 2 * FRAME_BYTES,
+            reason,
+            record: None,
         };
-        let bytes = to.uncompressed_size_bytes() + record.as_ref().map_or(0, size_bytes);
-        if to.record_count() > 0 && bytes > room.min(BATCH_BYTES_MAX) {
-            return Ok(false);
+        if self.copies_records {
+            match self.records.at(offset)? {
+                Ok(mut record) => {
+                    if self.group.starts_with(ID_PREFIX) {
+                        note_timestamp(&mut record, &self.topic);
+                    }
+                    letter.record = Some(record);
+                }
+                Err(why) => letter.leave_out(&why),
+            }
         }
+        Ok(letter)
+    }
+
+    /// A batch of this letter alone, if it fits with the compression that its record had.
+    fn compressed(
+        &self,
+        letter: &Letter<'_>,
+        record_bytes: usize,
+    ) -> std::io::Result<Option<Batch>> {
+        let codec = self.records.compression();
+        if codec == Compression::None
+            || record_bytes + letter.own_bytes > self.limits.decompressed_bytes_max
+        {
+            return Ok(None);
+        }
+        let mut builder = BatchBuilder::new(codec);
+        self.push(&mut builder, letter);
+        Ok(Some(builder.build()?).filter(|it| it.size_bytes() <= self.limits.batch_bytes_max))
+    }
+
+    fn push(&self, to: &mut BatchBuilder, letter: &Letter<'_>) {
+        let (offset, dead, record) = (letter.offset, letter.dead, &letter.record);
         let own = LetterHeaders {
             topic: &self.topic,
             partition: &self.partition,
@@ -335,7 +359,7 @@ impl LetterWriter {
             group: &self.group,
             delivery_count: dead.delivery_count.into(),
             cause: dead.cause,
-            reason: &format!("{reason}{remark}"),
+            reason: &letter.reason,
             source: &self.source,
         }
         .entries();
@@ -355,45 +379,23 @@ impl LetterWriter {
             .as_ref()
             .map_or((None, None), |it| (it.key.as_deref(), it.value.as_deref()));
         to.push(self.now_ms, key, value, &headers);
-        Ok(true)
-    }
-
-    /// For offsets that ascend.
-    fn record_at(&mut self, offset: Offset) -> std::io::Result<Option<Record>> {
-        if offset >= self.read.1 {
-            let slices = match self
-                .log
-                .read(offset, 1, true, FetchIsolation::ReadUncommitted)
-            {
-                Ok(data) => data.records.slices,
-                Err(ReadError::OffsetOutOfRange { .. }) => Vec::new(),
-                Err(ReadError::Io(error)) => return Err(error),
-                Err(ReadError::Remote) => {
-                    return Err(std::io::Error::new(
-                        std::io::ErrorKind::WouldBlock,
-                        ReadError::Remote,
-                    ));
-                }
-            };
-            self.read = first_batch(slices, offset);
-        }
-        let rest = &mut self.read.0;
-        let before = rest.as_slice().partition_point(|it| it.offset < offset);
-        let is_there = rest
-            .as_slice()
-            .get(before)
-            .is_some_and(|it| it.offset == offset);
-        Ok(is_there.then(|| rest.nth(before)).flatten())
     }
 }
 
-fn records_of(batch: &Batch) -> Vec<Record> {
-    batch
-        .records(SHARE_UNPACKED_BYTES_MAX)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .collect()
+struct Letter<'a> {
+    offset: Offset,
+    dead: &'a DeadRecords,
+    reason: String,
+    /// An upper bound for its size without the record.
+    own_bytes: usize,
+    record: Option<Record>,
+}
+
+impl Letter<'_> {
+    fn leave_out(&mut self, why: &dyn std::fmt::Display) {
+        self.record = None;
+        self.reason += &format!(" The record is not copied: {why}.");
+    }
 }
 
 /// An upper bound. A header's key grows if it is not UTF-8.
@@ -404,33 +406,4 @@ fn size_bytes(record: &Record) -> usize {
         .iter()
         .map(|it| String::from_utf8_lossy(&it.key).len() + length(&it.value) + FRAME_BYTES);
     length(&record.key) + length(&record.value) + headers.sum::<usize>() + FRAME_BYTES
-}
-
-/// The records of the first batch that was read at an offset, and where it ends.
-fn first_batch(slices: Vec<FramePart>, offset: Offset) -> (std::vec::IntoIter<Record>, Offset) {
-    let batch = slices
-        .into_iter()
-        .find_map(|it| Batches(it.bytes).next()?.ok());
-    let end = batch.as_ref().map_or(offset, |it| it.header.next_offset());
-    (
-        batch
-            .map(|it| records_of(&it))
-            .unwrap_or_default()
-            .into_iter(),
-        end,
-    )
-}
-
-/// [`first_batch`] if the offset is only in the object store; otherwise nothing.
-async fn download(
-    broker: &BrokerContext,
-    log: &Partition,
-    offset: Option<Offset>,
-) -> std::io::Result<(std::vec::IntoIter<Record>, Offset)> {
-    let remote = log.watermarks().log_start_offset..log.log().first_local_offset();
-    let Some(offset) = offset.filter(|it| remote.contains(it)) else {
-        return Ok(Default::default());
-    };
-    let read = broker.remote_reader()?.read_batch(log, offset).await?;
-    blocking(move || first_batch(read.slices, offset)).await
 }

@@ -23,6 +23,7 @@ mod dead_letters;
 mod group_config;
 mod growth;
 mod hosted;
+mod letter_records;
 mod manager;
 mod metrics;
 mod reading;

@@ -2,14 +2,14 @@
 //! batches. No lock is held during a read.
 
 use std::hash::BuildHasher;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_platform::seed::Hashing;
 use ottla_protocol::fetch::RecordSlices;
 use ottla_protocol::frame_part::FramePart;
-use ottla_protocol::records::{Batch, Batches};
+use ottla_protocol::records::{Batch, Batches, RecordView};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{FetchIsolation, Moment, Partition, PartitionWaiter, ReadData};
 use ottla_share::partition::{
@@ -22,7 +22,7 @@ use super::hosted::{HostedSharePartition, ShareWaiterRegistration};
 use super::manager::ShareManager;
 use super::sessions::SessionPartition;
 use crate::context::BrokerContext;
-use crate::limits::SHARE_UNPACKED_BYTES_MAX;
+use crate::limits::ORDERED_BATCH_RECORDS_MAX;
 use crate::partitions::committed::CommittedFilter;
 
 /// The reads of one pass over one partition, on a thread that must not block and on one that may.
@@ -353,20 +353,19 @@ fn locate(
     Ok(located)
 }
 
-/// The records of a batch that is too large to unpack, or that cannot be, go out as if they had no keys.
+/// The records of a batch that has too many, or that cannot be read, go out as if they had no keys.
 fn keys_of(batch: &Batch, hashing: &Hashing) -> Vec<(Offset, Option<KeyHash>)> {
-    let keys = batch
-        .records(SHARE_UNPACKED_BYTES_MAX)
-        .ok()
-        .and_then(|records| {
-            let hash = |key| KeyHash(hashing.hash_one(key));
-            records
-                .map(|record| record.ok().map(|it| (it.offset, it.key.map(hash))))
-                .collect()
-        });
-    keys.unwrap_or_else(|| {
-        let header = &batch.header;
-        let offsets = header.base_offset.0..header.next_offset().0;
-        offsets.map(|offset| (Offset(offset), None)).collect()
-    })
+    let (header, mut keys) = (&batch.header, Vec::new());
+    let add = |record: RecordView<'_>| {
+        keys.push((
+            record.offset,
+            record.key.map(|it| KeyHash(hashing.hash_one(it))),
+        ));
+        ControlFlow::<()>::Continue(())
+    };
+    if header.record_count <= ORDERED_BATCH_RECORDS_MAX && batch.visit_keys(add).is_ok() {
+        return keys;
+    }
+    let offsets = header.base_offset.0..header.next_offset().0;
+    offsets.map(|offset| (Offset(offset), None)).collect()
 }

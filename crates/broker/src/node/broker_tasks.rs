@@ -161,6 +161,9 @@ fn broker_context(
             sessions: Mutex::new(FetchSessionCache::new(startup.config.fetch.sessions_max)),
             purgatory: Purgatory::default(),
             lookups: ottla_broker_state::key_lookup::KeyLookups::default(),
+            readers: ottla_protocol::records::RecordReaders::new(
+                startup.config.log.reader_record_bytes_max,
+            ),
         },
         groups: GroupComponents {
             coordinators: coordinators.groups,

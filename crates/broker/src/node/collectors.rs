@@ -154,6 +154,10 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
     page.sample("ottla_fetch_sessions", sessions as u64);
     page.sample("ottla_fetch_session_partitions", partitions as u64);
     page.sample("ottla_fetch_session_evictions_total", evictions);
+    page.sample(
+        "ottla_paused_readers_bytes",
+        broker.fetches.readers.paused_bytes(),
+    );
     let bytes: u64 = broker
         .partitions
         .open_replicas()

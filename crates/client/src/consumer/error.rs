@@ -1,5 +1,6 @@
 //! Errors that end the reading of a partition.
 
+use ottla_protocol::records::OversizedRecord;
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::error::ClientError;
@@ -33,6 +34,12 @@ pub enum ConsumerError {
         offset: Offset,
         reason: String,
     },
+    /// Only readers inside a broker have this limit. The records after this one can be read.
+    #[error("{partition}: {record}")]
+    Oversized {
+        partition: TopicPartition,
+        record: Box<OversizedRecord>,
+    },
     /// The consumer has no partition left to read.
     #[error("there is no partition left to read")]
     Finished,
@@ -44,6 +51,7 @@ impl ConsumerError {
             ConsumerError::Lookup { partition, .. }
             | ConsumerError::Rejected { partition, .. }
             | ConsumerError::OutOfRange { partition, .. }
+            | ConsumerError::Oversized { partition, .. }
             | ConsumerError::Corrupt { partition, .. } => Some(partition),
             ConsumerError::Finished => None,
         }

@@ -1,10 +1,11 @@
 //! The records of one partition from one fetch.
 
+use std::ops::Range;
+
 use ottla_protocol::Offset;
-use ottla_protocol::records::{Batch, Record, RecordIter};
+use ottla_protocol::records::{Batch, CompressionError, Record, RecordReaders, ResumableRecords};
 
 use super::error::ConsumerError;
-use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::partition::TopicPartition;
 
 /// A range of one partition. Records are decoded during the iteration; keys and values are slices of the response.
@@ -29,74 +30,99 @@ impl FetchedRecords {
         &self.batches
     }
 
-    /// The visible records, in order. Ends after the first error.
-    pub fn records(&self) -> FetchedRecordsIter<'_> {
-        self.records_within(DECOMPRESSED_BYTES_MAX)
+    /// The visible records, in order, of any size.
+    pub fn records(&self) -> FetchedRecordsIter {
+        self.records_with(&RecordReaders::default())
     }
 
-    /// The same with a limit for the decompressed size of each batch.
-    pub fn records_within(&self, decompressed_bytes_max: usize) -> FetchedRecordsIter<'_> {
+    /// The same for a reader inside a broker.
+    pub fn records_with(&self, readers: &RecordReaders) -> FetchedRecordsIter {
+        let batches = self.batches.clone();
+        FetchedRecordsIter::new(self.partition.clone(), batches, self.from_offset, readers)
+    }
+}
+
+/// Iterates over the records of several batches. It continues after [`ConsumerError::Oversized`]; any other error is the
+/// last item.
+#[derive(Debug)]
+pub struct FetchedRecordsIter {
+    partition: TopicPartition,
+    readers: RecordReaders,
+    from: Offset,
+    batches: std::vec::IntoIter<Batch>,
+    /// With the offsets of its batch.
+    current: Option<(Range<Offset>, ResumableRecords)>,
+}
+
+impl FetchedRecordsIter {
+    /// The records of these batches from an offset on.
+    pub fn new(
+        partition: TopicPartition,
+        batches: Vec<Batch>,
+        from: Offset,
+        readers: &RecordReaders,
+    ) -> FetchedRecordsIter {
         FetchedRecordsIter {
-            decompressed_bytes_max,
-            fetched: self,
-            batches: self.batches.iter(),
+            partition,
+            readers: readers.clone(),
+            from,
+            batches: batches.into_iter(),
             current: None,
         }
     }
 
-    fn corrupt(&self, offset: Offset, reason: String) -> ConsumerError {
+    /// Makes the next read skip the records before this offset.
+    pub fn skip_to(&mut self, offset: Offset) {
+        self.from = self.from.max(offset);
+        self.current.take_if(|it| it.0.end <= offset);
+        if let Some((_, records)) = &mut self.current {
+            records.skip_to(offset);
+        }
+    }
+
+    /// Ends the iteration with [`ResumableRecords::pause`].
+    pub fn pause(&mut self, next: Offset, unused: impl IntoIterator<Item = Record>) {
+        self.batches = Default::default();
+        if let Some((_, records)) = self.current.take() {
+            records.pause(next, unused);
+        }
+    }
+
+    fn error(&mut self, offset: Offset, error: CompressionError) -> ConsumerError {
+        let partition = self.partition.clone();
+        if let CompressionError::Oversized(record) = error {
+            return ConsumerError::Oversized { partition, record };
+        }
+        (self.current, self.batches) = Default::default();
         ConsumerError::Corrupt {
-            partition: self.partition.clone(),
+            partition,
             offset,
-            reason,
+            reason: error.to_string(),
         }
     }
 }
 
-/// Iterator over the records.
-#[derive(Debug)]
-pub struct FetchedRecordsIter<'a> {
-    decompressed_bytes_max: usize,
-    fetched: &'a FetchedRecords,
-    batches: std::slice::Iter<'a, Batch>,
-    current: Option<(Offset, RecordIter)>,
-}
-
-impl Iterator for FetchedRecordsIter<'_> {
+impl Iterator for FetchedRecordsIter {
     type Item = Result<Record, ConsumerError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            if let Some((base_offset, records)) = &mut self.current {
+            if let Some((offsets, records)) = &mut self.current {
+                let base_offset = offsets.start;
                 match records.next() {
-                    Some(Ok(record)) if record.offset < self.fetched.from_offset => continue,
-                    Some(Ok(record)) => return Some(Ok(record)),
-                    Some(Err(error)) => {
-                        let error = self.fetched.corrupt(*base_offset, error.to_string());
-                        return Some(Err(self.finish_with(error)));
-                    }
+                    Some(read) => return Some(read.map_err(|it| self.error(base_offset, it))),
                     None => self.current = None,
                 }
             }
-            let batch = self.batches.next()?;
-            match batch.records(self.decompressed_bytes_max) {
-                Ok(records) => self.current = Some((batch.header.base_offset, records)),
-                Err(error) => {
-                    let error = self
-                        .fetched
-                        .corrupt(batch.header.base_offset, error.to_string());
-                    return Some(Err(self.finish_with(error)));
-                }
+            let batch = self
+                .batches
+                .find(|it| it.header.next_offset() > self.from)?;
+            let offsets = batch.header.base_offset..batch.header.next_offset();
+            match self.readers.records(&batch, self.from) {
+                Ok(records) => self.current = Some((offsets, records)),
+                Err(error) => return Some(Err(self.error(offsets.start, error))),
             }
         }
-    }
-}
-
-impl FetchedRecordsIter<'_> {
-    fn finish_with(&mut self, error: ConsumerError) -> ConsumerError {
-        self.current = None;
-        self.batches = [].iter();
-        error
     }
 }
 

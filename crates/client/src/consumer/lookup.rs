@@ -21,7 +21,6 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{ConsumerError, LookupPage};
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
-use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::partition::{IsolationLevel, TopicPartition};
 use crate::wire::str_bytes;
 
@@ -450,7 +449,7 @@ fn page_of(
             .filter(|it| it.verify_crc().is_ok())
             .ok_or_else(incomplete)?;
         for record in batch
-            .records(DECOMPRESSED_BYTES_MAX)
+            .records(ottla_protocol::records::RECORD_BYTES_ANY)
             .map_err(|_| incomplete())?
         {
             records.push(record.map_err(|_| incomplete())?);

@@ -12,6 +12,7 @@
 //! - `single_fetch`: one fetch, for callers that keep the positions themselves;
 //! - `lookup`, `lookup_page` and `key_scan`: the records of one key.
 
+mod acquired;
 pub(crate) mod batch_filter;
 mod config;
 mod cursor;
@@ -30,6 +31,7 @@ mod single_fetch;
 #[cfg(test)]
 mod tests;
 
+pub use acquired::{AcquiredItem, AcquiredPartition};
 pub use config::{ConsumerConfig, OffsetResetPolicy, StartFrom};
 pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
@@ -38,5 +40,5 @@ pub use handle::Consumer;
 pub use lookup::{KeyLookup, KeyPlace, LookupError, Partitioner};
 pub use lookup_page::LookupPage;
 pub use request::FetchPosition;
-pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
+pub use share::{AcknowledgeType, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

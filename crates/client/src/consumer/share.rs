@@ -9,27 +9,23 @@ use std::time::Duration;
 use ottla_protocol::messages::share_acknowledge::{
     AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
 };
-use ottla_protocol::messages::share_fetch::ShareFetchedPartition;
 use ottla_protocol::messages::{
     GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, StrBytes, TopicName,
 };
-use ottla_protocol::records::{Batches, Record};
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
 use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
-use crate::admin::whole_batches;
+use super::acquired::AcquiredPartition;
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
-use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::partition::TopicPartition;
 use crate::wire::str_bytes;
 
 const JOIN_EPOCH: i32 = 0;
 /// It leaves the group, or closes a session.
 const LAST_EPOCH: i32 = -1;
-const GAP: i8 = AcknowledgeType::Gap as i8;
 const RECORD_LIMIT_MODE: i8 = 1;
 const RECORDS_MAX: u64 = 500;
 const FETCH_BYTES_MAX: i32 = 8 << 20;
@@ -53,21 +49,10 @@ pub enum AcknowledgeType {
 /// The records that one leader has locked for this member.
 #[derive(Debug)]
 pub struct AcquiredRecords {
-    leader: NodeId,
+    pub leader: NodeId,
     pub partitions: Vec<AcquiredPartition>,
     /// How long the locks last unless they are renewed.
     pub lock_duration: Duration,
-}
-
-#[derive(Debug)]
-pub struct AcquiredPartition {
-    pub name: TopicPartition,
-    topic_id: TopicId,
-    /// First and last offsets, ascending.
-    pub ranges: Vec<(i64, i64)>,
-    /// One for each range.
-    pub delivery_counts: Vec<i16>,
-    pub records: Vec<Record>,
 }
 
 type AssignedPartitions = BTreeSet<(TopicId, i32)>;
@@ -84,13 +69,6 @@ pub struct ShareConsumer {
     sessions: BTreeMap<NodeId, (i32, AssignedPartitions)>,
     /// Counts the fetches, to take the leaders in turn.
     turn: usize,
-}
-
-impl AcquiredRecords {
-    pub fn records(&self) -> impl Iterator<Item = (&TopicPartition, &Record)> {
-        let partitions = self.partitions.iter();
-        partitions.flat_map(|it| it.records.iter().map(move |record| (&it.name, record)))
-    }
 }
 
 impl ShareConsumer {
@@ -143,30 +121,6 @@ impl ShareConsumer {
                 Err(error) => return Err(error),
             }
         }
-    }
-
-    /// Answers for the first `count` of the [records](AcquiredRecords::records), and releases the others.
-    pub async fn acknowledge(
-        &mut self,
-        acquired: &AcquiredRecords,
-        answer: AcknowledgeType,
-        count: usize,
-    ) -> Result<(), ClientError> {
-        let mut answers = std::iter::repeat_n(answer, count);
-        let partitions = acquired.partitions.iter().map(|it| {
-            let offsets = it.records.iter().map(|it| {
-                (
-                    it.offset.0,
-                    answers.next().unwrap_or(AcknowledgeType::Release),
-                )
-            });
-            (
-                (it.topic_id, it.name.partition),
-                acknowledgements(&it.ranges, offsets),
-            )
-        });
-        self.send_acknowledgements(acquired.leader, request_topics(partitions))
-            .await
     }
 
     /// Answers for ranges of offsets, each given by its partition and its first and last offset. They must not overlap.
@@ -344,7 +298,13 @@ impl ShareConsumer {
                 outcome =
                     outcome.and(self.check(fetched.error_code, fetched.error_message.as_ref()));
                 if !fetched.acquired_records.is_empty() {
-                    partitions.push(acquired_partition(name, topic.topic_id, fetched)?);
+                    let readers = &self.client.config().readers;
+                    partitions.push(AcquiredPartition::new(
+                        name,
+                        topic.topic_id,
+                        fetched,
+                        readers,
+                    )?);
                 }
             }
         }
@@ -396,70 +356,6 @@ fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 
-fn acquired_partition(
-    name: TopicPartition,
-    topic_id: TopicId,
-    fetched: ShareFetchedPartition,
-) -> Result<AcquiredPartition, ClientError> {
-    let corrupt = |why: &dyn ToString| {
-        ClientError::rejected(
-            name.to_string(),
-            ErrorCode::InvalidRecord,
-            Some(&why.to_string()),
-        )
-    };
-    let mut acquired = fetched.acquired_records;
-    acquired.sort_unstable_by_key(|it| it.first_offset);
-    let ranges = Vec::from_iter(acquired.iter().map(|it| (it.first_offset, it.last_offset)));
-    let is_acquired = |offset: i64| {
-        ranges
-            .get(ranges.partition_point(|it| it.1 < offset))
-            .is_some_and(|it| it.0 <= offset)
-    };
-    let mut records = Vec::new();
-    for slice in fetched.records.into_iter().flat_map(|it| it.0) {
-        let batches = whole_batches(Batches(slice.bytes)).map_err(|it| corrupt(&it.message()))?;
-        for batch in batches
-            .iter()
-            .filter(|it| !it.header.attributes.is_control())
-        {
-            for record in batch
-                .records(DECOMPRESSED_BYTES_MAX)
-                .map_err(|it| corrupt(&it))?
-            {
-                records.extend(
-                    Some(record.map_err(|it| corrupt(&it))?).filter(|it| is_acquired(it.offset.0)),
-                );
-            }
-        }
-    }
-    Ok(AcquiredPartition {
-        name,
-        topic_id,
-        ranges,
-        delivery_counts: acquired.iter().map(|it| it.delivery_count).collect(),
-        records,
-    })
-}
-
-/// Covers each offset of the ranges. An offset without an answer is a gap.
-fn acknowledgements(
-    ranges: &[(i64, i64)],
-    answers: impl Iterator<Item = (i64, AcknowledgeType)>,
-) -> Vec<AcknowledgementBatch> {
-    let (mut batches, mut answers) = (Vec::<AcknowledgementBatch>::new(), answers.peekable());
-    let mut add = |first, last, code| add_range(&mut batches, first, last, code);
-    for &(mut next, last) in ranges {
-        while let Some((offset, answer)) = answers.next_if(|it| it.0 <= last) {
-            add(next, offset - 1, GAP);
-            add(offset, offset, answer as i8);
-            next = offset + 1;
-        }
-        add(next, last, GAP);
-    }
-    batches
-}
-
 fn add_range(
     batches: &mut Vec<AcknowledgementBatch>,
     first_offset: i64,
@@ -498,23 +394,4 @@ fn request_topics(
         ..AcknowledgeTopic::default()
     };
     topics.into_iter().map(topic).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::AcknowledgeType::{Accept, Release};
-    use super::*;
-
-    #[test]
-    fn each_acquired_offset_is_answered_or_is_a_gap() {
-        let answers = [(1, Accept), (2, Accept), (3, Release), (8, Release)];
-        let batches = acknowledgements(&[(0, 5), (8, 8)], answers.into_iter());
-        let found = batches
-            .iter()
-            .map(|it| (it.first_offset, it.last_offset, it.acknowledge_types[0]));
-        assert_eq!(
-            Vec::from_iter(found),
-            [(0, 0, GAP), (1, 2, 1), (3, 3, 2), (4, 5, GAP), (8, 8, 2)]
-        );
-    }
 }

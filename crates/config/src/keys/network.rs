@@ -106,8 +106,16 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("1073741824"),
         SettingValidator::AtLeast(1 << 20),
-        "The largest size to which compaction decompresses a batch. A log with a larger batch is not compacted. \
-         Under a memory limit, the default is at most a quarter of the limit.",
+        "The largest size to which compaction decompresses a single record of a batch. A log with a larger record is not \
+         compacted. Under a memory limit, the default is at most a quarter of the limit.",
+    ),
+    SettingDefinition::new(
+        "ottla.reader.record.bytes.max",
+        SettingType::Long,
+        Some("67108864"),
+        SettingValidator::AtLeast(1 << 20),
+        "The largest size to which jobs, the gateway, the console, lookups and dead letters decompress a record. A \
+         larger record fails alone. Under a memory limit, the default is at most 1/32 of the limit.",
     ),
     SettingDefinition::new(
         "ottla.worker.threads",

@@ -274,7 +274,7 @@ fn budgets_without_a_setting_shrink_with_the_memory_limit() {
         let config = under(mib, "").config;
         let (offsets, batch) = (
             config.offsets_memory_bytes,
-            config.log.cleaner.batch_bytes_max,
+            config.log.cleaner.record_bytes_max,
         );
         (config.replicas_max, offsets >> 20, batch >> 20)
     };

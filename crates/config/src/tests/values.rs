@@ -62,6 +62,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
             flush: FlushSetting::Fsync,
             wal_bytes: 128 << 20,
             memory_budget_bytes: 1 << 30,
+            reader_record_bytes_max: 64 << 20,
             wal_start_after_syncs: 5_000,
             background_bytes_per_second: 64 << 20,
             scrub: ScrubConfig {
@@ -74,7 +75,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
                 bytes_per_second: f64::MAX,
                 memory_bytes: 128 << 20,
                 load_factor: 0.9,
-                batch_bytes_max: 1 << 30,
+                record_bytes_max: 1 << 30,
             },
             retention_check_interval: Duration::from_secs(300),
         }

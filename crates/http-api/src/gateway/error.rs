@@ -122,7 +122,9 @@ impl From<ConsumerError> for GatewayError {
             ConsumerError::Lookup { error, .. } => return error.into(),
             ConsumerError::Rejected { code, .. } => GatewayErrorCode::of_kafka(code),
             ConsumerError::OutOfRange { .. } => GatewayErrorCode::Rejected,
-            ConsumerError::Corrupt { .. } | ConsumerError::Finished => GatewayErrorCode::Kafka,
+            ConsumerError::Corrupt { .. }
+            | ConsumerError::Oversized { .. }
+            | ConsumerError::Finished => GatewayErrorCode::Kafka,
         };
         code.because(error.to_string())
     }

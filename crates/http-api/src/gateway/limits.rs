@@ -35,8 +35,6 @@ pub(super) const STREAM_IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// What is fetched from a leader at a time, unless one batch is larger.
 pub(super) const FETCH_BYTES_MAX: usize = 1 << 20;
-/// A batch that is read, after decompression.
-pub(super) const DECOMPRESSED_BATCH_BYTES_MAX: usize = 32 << 20;
 /// The JSON of a key or a value with a schema.
 pub(super) const RENDERED_BYTES_MAX: usize = 16 << 20;
 /// A response ends with the record that reaches this size.

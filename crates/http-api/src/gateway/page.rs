@@ -28,10 +28,7 @@ use super::call::GatewayCall;
 use super::cloud_events::event_json;
 use super::error::{GatewayError, GatewayErrorCode};
 use super::format::EmbeddedFormat;
-use super::limits::{
-    DECOMPRESSED_BATCH_BYTES_MAX, FETCH_BYTES_MAX, PAGE_BYTES_MAX, READ_WAIT_MAX,
-    RENDERED_BYTES_MAX,
-};
+use super::limits::{FETCH_BYTES_MAX, PAGE_BYTES_MAX, READ_WAIT_MAX, RENDERED_BYTES_MAX};
 use super::service::GatewayBuffer;
 use crate::record_schemas::ReadableSchemas;
 use crate::reply::{response, to_json};
@@ -167,13 +164,15 @@ impl RecordPage {
         fetched: &FetchedRecords,
         next: &mut Option<Offset>,
     ) -> Result<bool, GatewayError> {
-        for record in fetched.records_within(DECOMPRESSED_BATCH_BYTES_MAX) {
+        let mut records = fetched.records_with(&call.broker().fetches.readers);
+        while let Some(record) = records.next() {
             let record = record?;
             let parts = record.key.iter().chain(&record.value);
             self.record_bytes += parts.map(Bytes::len).sum::<usize>();
             let is_full =
                 self.record_bytes > request.bytes_max || self.json.len() >= PAGE_BYTES_MAX;
             if is_full && self.count > 0 {
+                records.pause(next.unwrap_or(Offset::NONE), [record]);
                 return Ok(false);
             }
             let json = record_json(call, request.format, &fetched.partition, &record)?;

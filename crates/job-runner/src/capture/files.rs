@@ -26,6 +26,13 @@ const ROW_GROUP_BYTES_MAX: usize = 16 << 20;
 
 type Partition = Option<i32>;
 
+pub(super) struct CapturedRecord {
+    pub(super) partition: i32,
+    pub(super) record: Record,
+    /// Why its value was not read.
+    pub(super) unread: Option<String>,
+}
+
 /// The part of the work that blocks.
 struct RowEncoder {
     decoder: RowDecoder,
@@ -71,11 +78,16 @@ impl RowEncoder {
     /// Takes records from the end of the vector.
     fn encode(
         &mut self,
-        records: &mut Vec<(i32, Record)>,
+        records: &mut Vec<CapturedRecord>,
         schemas: &NamedSchemas,
         next: &mut BTreeMap<i32, Offset>,
     ) -> Result<EncodingStop, CaptureError> {
-        while let Some((partition, record)) = records.last() {
+        while let Some(CapturedRecord {
+            partition,
+            record,
+            unread,
+        }) = records.last()
+        {
             // The vectors of the buffered rows can have twice their length.
             if 2 * self.buffered_bytes + self.encoded_bytes >= self.turn_bytes / 2 {
                 return self.make_room();
@@ -94,7 +106,9 @@ impl RowEncoder {
                 file.push(row)
                     .map(|()| self.error_rows += u64::from(row.error.is_some()))
             };
-            if let Err(missing) = self.decoder.decode((*partition, record), schemas, take) {
+            if let Some(reason) = unread {
+                self.decoder.fail((*partition, record, None), reason, take);
+            } else if let Err(missing) = self.decoder.decode((*partition, record), schemas, take) {
                 return Ok(EncodingStop::Missing(missing));
             }
             next.insert(*partition, record.offset.saturating_add(1));
@@ -175,7 +189,7 @@ impl<'a> DataFiles<'a> {
     /// [must be committed](Self::must_commit).
     pub(super) async fn add(
         &mut self,
-        mut records: Vec<(i32, Record)>,
+        mut records: Vec<CapturedRecord>,
         mut schemas: NamedSchemas,
     ) -> Result<BTreeMap<i32, Offset>, CaptureError> {
         let (mut next, table) = (BTreeMap::new(), self.table);

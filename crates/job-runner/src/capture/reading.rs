@@ -5,16 +5,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_client::consumer::{FetchOutcome, FetchedRecords};
+use ottla_client::consumer::{ConsumerError, FetchOutcome, FetchedRecordsIter};
 use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_iceberg::rows::{NamedSchemas, type_of_format, value_schema};
-use ottla_job_rules::function::frames::record_bytes;
 use ottla_protocol::Offset;
-use ottla_protocol::records::Record;
 use tokio::time::Instant;
 
 use super::error::CaptureError;
-use super::files::DataFiles;
+use super::files::{CapturedRecord, DataFiles};
 use super::round::Writer;
 use crate::failure::JobError;
 
@@ -22,8 +20,8 @@ use crate::failure::JobError;
 const STALL_MAX: Duration = Duration::from_secs(5);
 const PARTITION_BYTES: i32 = 1 << 20;
 
-/// Records that were fetched, with the offset from which each partition's are still to be taken.
-type Fetched = VecDeque<(Offset, FetchedRecords)>;
+/// The records of each partition that are still to be taken, and the offset after them.
+type Fetched = VecDeque<(TopicPartition, FetchedRecordsIter, Offset)>;
 
 impl Writer<'_> {
     pub(super) fn partition(&self, number: i32) -> TopicPartition {
@@ -125,7 +123,8 @@ impl Writer<'_> {
         {
             match it.outcome {
                 FetchOutcome::Records(records) if records.next_offset > it.from => {
-                    fetched.push_back((it.from, records))
+                    let left = records.records_with(&client.config().readers);
+                    fetched.push_back((it.partition, left, records.next_offset))
                 }
                 FetchOutcome::Failed(failure) => error = Some(CaptureError::Fetch(failure)),
                 _ => {}
@@ -135,12 +134,7 @@ impl Writer<'_> {
         if client.view().topic_by_id(self.job.topic_id).is_none() {
             return Err(CaptureError::TopicDeleted);
         }
-        let served = BTreeSet::from_iter(
-            fetched
-                .iter()
-                .map(|it| it.1.partition.partition)
-                .chain([queue[0]]),
-        );
+        let served = BTreeSet::from_iter(fetched.iter().map(|it| it.0.partition).chain([queue[0]]));
         queue.retain(|it| !served.contains(it));
         queue.extend(served);
         Ok((fetched, error))
@@ -165,13 +159,15 @@ impl Writer<'_> {
                     .records
                     .iter()
                     .filter(|_| has_schemas)
-                    .filter_map(|it| Some(value_schema(&it.1)?.0)),
+                    .filter_map(|it| Some(value_schema(&it.record)?.0)),
             );
             Ok((taken, names, fetched))
         });
         let (TakenRecords { records, ends }, names, rest) = taking.await?;
         // A fetch can return records that have arrived later.
-        let has_later = records.iter().any(|it| it.1.offset.0 >= left[&it.0].end);
+        let has_later = records
+            .iter()
+            .any(|it| it.record.offset.0 >= left[&it.partition].end);
         let known_ms = if has_later {
             self.job.runner.broker.cluster_time_ms()
         } else {
@@ -195,27 +191,33 @@ impl Writer<'_> {
 
 #[derive(Default)]
 struct TakenRecords {
-    records: Vec<(i32, Record)>,
+    records: Vec<CapturedRecord>,
     /// The next offset of the partitions whose fetched records are all here. It is beyond markers and aborted records.
     ends: Vec<(i32, Offset)>,
 }
 
 fn take_records(fetched: &mut Fetched, bytes_max: usize) -> Result<TakenRecords, CaptureError> {
     let (mut taken, mut bytes) = (TakenRecords::default(), 0);
-    while let Some((from, first)) = fetched.front_mut() {
-        for record in first.records() {
-            let record = record.map_err(|it| JobError::unreadable(&first.partition, &it))?;
+    while let Some((name, records, end)) = fetched.front_mut() {
+        for read in records {
+            let (record, unread) = match read {
+                Err(ConsumerError::Oversized { record, .. }) => {
+                    let reason = record.to_string();
+                    (record.head, Some(reason))
+                }
+                read => (read.map_err(|it| JobError::unreadable(name, &it))?, None),
+            };
+            bytes += record.memory_bytes();
+            taken.records.push(CapturedRecord {
+                partition: name.partition,
+                record,
+                unread,
+            });
             if bytes >= bytes_max {
-                *from = record.offset.max(*from);
                 return Ok(taken);
-            } else if record.offset >= *from {
-                bytes += record_bytes(&record) + size_of::<Record>();
-                taken.records.push((first.partition.partition, record));
             }
         }
-        taken
-            .ends
-            .push((first.partition.partition, first.next_offset));
+        taken.ends.push((name.partition, *end));
         fetched.pop_front();
     }
     Ok(taken)

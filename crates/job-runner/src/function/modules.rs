@@ -85,7 +85,7 @@ pub async fn visit_pieces(
                 continue;
             }
         };
-        for record in fetched.records_within(MODULE_BYTES_MAX) {
+        for record in fetched.records_with(&client.config().readers) {
             let record = record.map_err(|it| failed(&it))?;
             let key = record
                 .key

@@ -28,7 +28,6 @@ use super::step::{Rejection, RejectionKind};
 use crate::failure::JobError;
 use crate::instance::Instance;
 
-const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 /// How long a check waits for earlier transactions in a target, and how often it looks.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const WAIT_INTERVAL: Duration = Duration::from_millis(20);
@@ -192,10 +191,7 @@ impl PartitionCheck {
                 .insert(watch(client, &self.partition, &self.claims).await?),
         };
         let deadline = Instant::now() + WAIT_MAX;
-        while !keys
-            .read_before(client, end, DECOMPRESSED_BYTES_MAX)
-            .await?
-        {
+        while !keys.read_before(client, end).await? {
             if Instant::now() >= deadline {
                 return Ok(false);
             }

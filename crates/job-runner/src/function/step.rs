@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_broker_state::schemas::is_in_subject;
-use ottla_client::consumer::FetchedRecords;
+use ottla_client::consumer::{ConsumerError, FetchedRecords, FetchedRecordsIter};
 use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
 use ottla_job_rules::function::codec::{CodecError, FunctionCodec, SchemaLookup, SubjectCheck};
 use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
@@ -16,7 +16,7 @@ use ottla_metadata::image::MetadataImage;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::FunctionDefinition;
-use ottla_protocol::records::{Compression, Record};
+use ottla_protocol::records::{Compression, Record, RecordReaders};
 use ottla_schema::{RecordPart, SchemaName};
 
 /// A step ends with the record that reaches one of these sizes.
@@ -56,6 +56,17 @@ pub(super) struct StepInput {
     pub(super) for_worker: Vec<Record>,
     /// The offset after these records.
     end: Offset,
+    /// The fetched records after these.
+    rest: FetchedRecordsIter,
+}
+
+impl StepInput {
+    /// Lets the step that begins at `next` continue where this one has ended.
+    pub(super) fn pause(mut self, next: Offset) {
+        let originals = self.originals.into_iter().map(|it| it.0);
+        self.rest
+            .pause(next, originals.filter(|it| it.offset >= next));
+    }
 }
 
 enum Treatment {
@@ -69,13 +80,15 @@ enum RecordFailure {
     Program(String),
     /// A topic has rejected a result or the dead letter. Its configs can change.
     Rejected(String),
+    /// Its value was not read, so its dead letter would look like a tombstone.
+    Oversized(String),
 }
 
 impl RecordFailure {
     fn may_pass(&self) -> bool {
         match self {
             RecordFailure::Codec(error) => error.may_pass(),
-            RecordFailure::Program(_) => false,
+            RecordFailure::Program(_) | RecordFailure::Oversized(_) => false,
             RecordFailure::Rejected(_) => true,
         }
     }
@@ -83,7 +96,9 @@ impl RecordFailure {
     fn into_reason(self) -> String {
         match self {
             RecordFailure::Codec(error) => shortened(&error.to_string()),
-            RecordFailure::Program(reason) | RecordFailure::Rejected(reason) => reason,
+            RecordFailure::Program(reason)
+            | RecordFailure::Rejected(reason)
+            | RecordFailure::Oversized(reason) => reason,
         }
     }
 }
@@ -124,10 +139,16 @@ impl StepPlan {
     }
 
     /// What happens to the record at this offset, which has failed.
-    fn action_for(&self, offset: Offset, streak: &mut FailureStreak) -> FailureAction {
+    fn action_for(
+        &self,
+        offset: Offset,
+        failure: &RecordFailure,
+        streak: &mut FailureStreak,
+    ) -> FailureAction {
         let rejection = self.rejections.get(&offset).map(|it| it.kind);
-        let can_be_dead_letter =
-            self.routes.dead.is_some() && rejection != Some(RejectionKind::DeadLetter);
+        let can_be_dead_letter = self.routes.dead.is_some()
+            && rejection != Some(RejectionKind::DeadLetter)
+            && !matches!(failure, RecordFailure::Oversized(_));
         // An outdated record says nothing about the program.
         if can_be_dead_letter && rejection == Some(RejectionKind::Outdated) {
             return FailureAction::DeadLetter;
@@ -150,36 +171,45 @@ impl StepPlan {
         &self,
         schemas: SchemaLookup<'_>,
         fetched: &FetchedRecords,
+        readers: &RecordReaders,
     ) -> Result<StepInput, String> {
         let mut input = StepInput {
             originals: Vec::new(),
             for_worker: Vec::new(),
             end: fetched.next_offset,
+            rest: fetched.records_with(readers),
         };
         // Only results depend on the subjects of the targets.
         let (codec, mut bytes) = (self.codec(schemas, &|_, _, _| false), 0);
-        for record in fetched.records() {
-            let record = record.map_err(|it| it.to_string())?;
-            if bytes >= INPUT_BYTES
-                || input.originals.len() == if self.is_single { 1 } else { RECORDS_MAX }
-            {
-                input.end = record.offset;
+        let records_max = if self.is_single { 1 } else { RECORDS_MAX };
+        for read in input.rest.by_ref() {
+            let (record, failure) = match read {
+                Err(ConsumerError::Oversized { record, .. }) => {
+                    let failure = RecordFailure::Oversized(record.to_string());
+                    (record.head, Some(failure))
+                }
+                read => (read.map_err(|it| it.to_string())?, None),
+            };
+            let rejection = self.rejections.get(&record.offset);
+            let decoded =
+                match failure.or(rejection.map(|it| RecordFailure::Rejected(it.reason.clone()))) {
+                    Some(failure) => Err(failure),
+                    None => codec
+                        .input(&self.as_in_source(&record))
+                        .map_err(RecordFailure::Codec),
+                };
+            // A record that fails is held too.
+            bytes += record_bytes(&record).max(decoded.as_ref().map_or(0, record_bytes));
+            let treatment = decoded.map_or_else(Treatment::Fail, |decoded| {
+                input.for_worker.push(decoded);
+                Treatment::Run
+            });
+            let next = record.offset.saturating_add(1);
+            input.originals.push((record, treatment));
+            if bytes >= INPUT_BYTES || input.originals.len() == records_max {
+                input.end = next;
                 break;
             }
-            let treatment = match self.rejections.get(&record.offset) {
-                Some(rejection) => {
-                    Treatment::Fail(RecordFailure::Rejected(rejection.reason.clone()))
-                }
-                None => codec
-                    .input(&self.as_in_source(&record))
-                    .map_err(RecordFailure::Codec)
-                    .map_or_else(Treatment::Fail, |decoded| {
-                        bytes += record_bytes(&decoded);
-                        input.for_worker.push(decoded);
-                        Treatment::Run
-                    }),
-            };
-            input.originals.push((record, treatment));
         }
         Ok(input)
     }
@@ -246,15 +276,16 @@ impl StepPlan {
                 }
                 continue;
             };
+            let action = self.action_for(original.offset, &failed, &mut step.streak);
             let (may_pass, error) = (failed.may_pass(), failed.into_reason());
-            match self.action_for(original.offset, &mut step.streak) {
+            match action {
                 FailureAction::Skip => step.skipped.push(original.offset),
                 FailureAction::DeadLetter => {
                     step.dead_letters += 1;
                     step.output
                         .add_dead_letter(&self.routes, original, &error, self.now_ms);
                 }
-                action @ (FailureAction::Wait | FailureAction::WaitAfterStreak) => {
+                FailureAction::Wait | FailureAction::WaitAfterStreak => {
                     (step.next, step.blocked) = (
                         original.offset,
                         Some(BlockedRecord {

@@ -347,8 +347,9 @@ async fn process<'a>(
         .iter()
         .filter_map(|it| it.header.attributes.compression());
     let compression = codec_for_copies(codecs);
+    let readers = runner.broker.fetches.readers.clone();
     let input = with_schemas(&runner.broker, work.principal, move |schemas| {
-        shared.input(schemas, &fetched)
+        shared.input(schemas, &fetched, &readers).map(Arc::new)
     })
     .await?
     .map_err(|why| JobError::unreadable(&job.name, &why))?;
@@ -363,11 +364,14 @@ async fn process<'a>(
         .await
         .map_err(|_| JobError::Stopping)?;
     drop(turn);
-    let plan = Arc::clone(plan);
+    let (plan, shared) = (Arc::clone(plan), Arc::clone(&input));
     let step = with_schemas(&runner.broker, work.principal, move |schemas| {
-        plan.output(schemas, (&input, compression), &outcomes)
+        plan.output(schemas, (&shared, compression), &outcomes)
     })
     .await?;
+    if let Some(input) = Arc::into_inner(input) {
+        input.pause(step.next);
+    }
     Ok((step, transaction))
 }
 

@@ -12,7 +12,6 @@ use crate::service::JobRunner;
 use crate::session::position_of;
 
 const LETTER_LIMITS: DeadLetterLimits = DeadLetterLimits {
-    decompressed_bytes_max: 64 << 20,
     // About 50 MiB.
     blocks_max: 1_000_000,
     readers_max: 1,

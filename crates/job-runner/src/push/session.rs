@@ -3,7 +3,7 @@
 //! When a session ends, the records that it still holds are delivered again without losing an attempt. That includes a record
 //! that is rejected after too many others in a row, with which the subscription halts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,13 +12,14 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use ottla_broker_state::share::ShareManager;
-use ottla_client::consumer::{AcknowledgeType, AcquiredPartition, ShareConsumer};
+use ottla_client::consumer::{AcknowledgeType, AcquiredItem, AcquiredPartition, ShareConsumer};
 use ottla_client::{Client, IfMissing};
 use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
 use ottla_job_rules::function::frames::shortened;
 use ottla_job_rules::push::request::PushOutcome;
 use ottla_job_rules::push::window::{HeldKey, PushVerdict, PushWindow};
 use ottla_platform::planted::PlantedBug;
+use ottla_platform::work::blocking;
 use ottla_protocol::records::Record;
 use ottla_replication::{Partition, PartitionWaiter};
 use parking_lot::Mutex;
@@ -39,6 +40,8 @@ const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
 const FAILURE_SHOWN: Duration = Duration::from_secs(60);
 /// Beyond this size, the records of one fetch are decoded when those before them have been sent.
 const PREPARED_BYTES: usize = 8 << 20;
+/// The same for their decompression.
+const DECOMPRESSED_BYTES: usize = 2 << 20;
 
 /// By partition and first offset, with the last offset.
 type Answers = BTreeMap<(i32, i64), (i64, AcknowledgeType)>;
@@ -187,6 +190,7 @@ impl<'a> PushSession<'a> {
             Instant::now(),
             Duration::ZERO,
         );
+        let mut unread = VecDeque::<AcquiredPartition>::new();
         loop {
             let stopped_at = *self.stopped_at.lock();
             let is_over = stopped_at.is_some_and(|it| {
@@ -195,17 +199,7 @@ impl<'a> PushSession<'a> {
             let mut answers = std::mem::take(&mut *self.answers.lock());
             if renewed_at.elapsed() >= lock_duration / 3 {
                 renewed_at = Instant::now();
-                for (number, offset) in self
-                    .state
-                    .window
-                    .lock()
-                    .keys()
-                    .chain(acquired.iter().map(|it| (it.0, it.2.offset)))
-                {
-                    answers
-                        .entry((number, offset.0))
-                        .or_insert((offset.0, AcknowledgeType::Renew));
-                }
+                self.add_renewals(&mut answers, &acquired, &unread);
             }
             if !answers.is_empty() {
                 consumer
@@ -218,7 +212,7 @@ impl<'a> PushSession<'a> {
             let (room, is_idle) = self.state.change(|it| (it.room(), it.keys().len() == 0));
             if room > 0 && stopped_at.is_none() {
                 let asked_at = Instant::now();
-                if acquired.is_empty() {
+                if acquired.is_empty() && unread.is_empty() {
                     // A fetch that waits would delay the acknowledgements behind it.
                     let waits = is_idle && self.answers.lock().is_empty();
                     let limits = (
@@ -232,13 +226,12 @@ impl<'a> PushSession<'a> {
                     let fetched = consumer.fetch(leader, led.clone(), limits).await?;
                     self.has_fetched.store(true, Ordering::Relaxed);
                     lock_duration = fetched.lock_duration;
-                    acquired = fetched
-                        .partitions
-                        .into_iter()
-                        .flat_map(|it| self.records_of(it))
-                        .collect();
+                    unread = fetched.partitions.into();
                 }
-                if !acquired.is_empty() {
+                if acquired.is_empty() {
+                    acquired = self.decompress(&mut unread).await?;
+                }
+                if !acquired.is_empty() || !unread.is_empty() {
                     acquired = acquired[self.admit(Arc::clone(&acquired)).await?..].into();
                     continue;
                 }
@@ -258,24 +251,66 @@ impl<'a> PushSession<'a> {
         }
     }
 
-    /// Acknowledges the offsets that have no record.
-    fn records_of(&self, acquired: AcquiredPartition) -> Vec<AcquiredRecord> {
-        let (number, mut all, mut answers) =
-            (acquired.name.partition, Vec::new(), self.answers.lock());
-        let mut add_gap = |first: i64, last: i64| {
+    /// Renews the locks of all offsets that have no answer yet.
+    fn add_renewals(
+        &self,
+        answers: &mut Answers,
+        acquired: &[AcquiredRecord],
+        unread: &VecDeque<AcquiredPartition>,
+    ) {
+        let window = self.state.window.lock();
+        let held = window
+            .keys()
+            .chain(acquired.iter().map(|it| (it.0, it.2.offset)));
+        let unread = unread.iter().flat_map(|it| {
+            it.unread()
+                .flatten()
+                .map(|offset| (it.name.partition, offset))
+        });
+        for (number, offset) in held.map(|it| (it.0, it.1.0)).chain(unread) {
             answers
-                .extend((first <= last).then_some(((number, first), (last, AcknowledgeType::Gap))))
-        };
-        let mut records = acquired.records.into_iter().peekable();
-        for ((mut next, last), count) in acquired.ranges.into_iter().zip(acquired.delivery_counts) {
-            while let Some(record) = records.next_if(|it| it.offset.0 <= last) {
-                add_gap(next, record.offset.0 - 1);
-                next = record.offset.0 + 1;
-                all.push((number, count, record));
-            }
-            add_gap(next, last);
+                .entry((number, offset))
+                .or_insert((offset, AcknowledgeType::Renew));
         }
-        all
+    }
+
+    /// Takes the first records. It answers for the offsets among them that have none, or an oversized one.
+    async fn decompress(
+        &self,
+        unread: &mut VecDeque<AcquiredPartition>,
+    ) -> Result<Arc<[AcquiredRecord]>, JobError> {
+        let (is_compressed, mut all) = (
+            unread.iter().any(|it| it.is_compressed),
+            std::mem::take(unread),
+        );
+        let work = move || take_items(&mut all).map(|items| (items, all));
+        let (items, rest) = if is_compressed {
+            blocking(work).await??
+        } else {
+            work()?
+        };
+        *unread = rest;
+        let mut records = Vec::new();
+        for (number, item) in items {
+            match item {
+                AcquiredItem::Record(record, count) => records.push((number, count, record)),
+                AcquiredItem::Oversized(it) => {
+                    self.reject_unprepared((number, it.head.offset), &it.to_string())
+                }
+                AcquiredItem::Gap(offsets) => {
+                    let answer = (*offsets.end(), AcknowledgeType::Gap);
+                    self.answers
+                        .lock()
+                        .insert((number, *offsets.start()), answer);
+                }
+            }
+        }
+        Ok(records.into())
+    }
+
+    fn reject_unprepared(&self, key: HeldKey, reason: &str) {
+        self.state.runner.metrics.push_requests[1].increment();
+        self.reject(key, shortened(reason), |it| &mut it.unprepared);
     }
 
     /// Puts the requests for the first of these records in the window, and returns how many it has dealt with.
@@ -309,10 +344,7 @@ impl<'a> PushSession<'a> {
                     runner.metrics.push_filtered.increment();
                     self.answer(key, PushVerdict::Accept, String::new());
                 }
-                Err(reason) => {
-                    runner.metrics.push_requests[1].increment();
-                    self.reject(key, shortened(&reason), |it| &mut it.unprepared);
-                }
+                Err(reason) => self.reject_unprepared(key, &reason),
             }
         }
         self.wake_sender.notify_one();
@@ -439,6 +471,27 @@ impl Drop for PushSession<'_> {
     fn drop(&mut self) {
         self.state.change(PushWindow::clear);
     }
+}
+
+/// The first items of these partitions, each with its partition's number.
+fn take_items(
+    unread: &mut VecDeque<AcquiredPartition>,
+) -> Result<Vec<(i32, AcquiredItem)>, JobError> {
+    let (mut items, mut bytes) = (Vec::new(), 0);
+    while let Some(first) = unread.front_mut().filter(|_| bytes < DECOMPRESSED_BYTES) {
+        let Some(item) = first.next() else {
+            unread.pop_front();
+            continue;
+        };
+        let item = item.map_err(|it| JobError::unreadable(&first.name, &it))?;
+        bytes += match &item {
+            AcquiredItem::Record(record, _) => record.memory_bytes(),
+            AcquiredItem::Oversized(it) => it.size_bytes,
+            AcquiredItem::Gap(_) => 0,
+        };
+        items.push((first.name.partition, item));
+    }
+    Ok(items)
 }
 
 fn size_bytes(request: &PushRequest) -> usize {

@@ -6,9 +6,6 @@ use ottla_protocol::partitioner::key_hashes;
 use ottla_protocol::records::Batch;
 use serde::{Deserialize, Serialize};
 
-/// The rest of a batch is passed over after a record that is larger when it is decompressed.
-const RECORD_BYTES_MAX: usize = 16 << 20;
-
 /// A set of the partitioners of [`key_hashes`], with one bit for each.
 pub(super) type Partitioners = u8;
 pub(super) const ALL_PARTITIONERS: Partitioners = 0b111;
@@ -25,7 +22,7 @@ pub(super) fn partitioners(hashes: [u32; 3], partition: usize, count: usize) -> 
 pub(super) fn visit_keys(batch: &Batch, mut visit: impl FnMut(Option<[u32; 3]>)) {
     if !batch.header.attributes.is_control() {
         // Records that cannot be read say nothing about their keys.
-        let _ = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
+        let _ = batch.visit_keys(|record| {
             visit(record.key.filter(|it| !it.is_empty()).map(key_hashes));
             ControlFlow::<()>::Continue(())
         });

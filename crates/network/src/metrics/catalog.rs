@@ -161,6 +161,10 @@ const FETCHES: &[MetricDefinition] = &[
         "Partitions for which a fetch response redirected the client to a preferred read replica.",
     ),
     gauge(
+        "ottla_paused_readers_bytes",
+        "Estimated memory of the broker's own readers that wait in the middle of a compressed batch (limit 16 to 128 MiB).",
+    ),
+    gauge(
         "ottla_fetch_sessions",
         "Incremental fetch sessions in the cache.",
     ),

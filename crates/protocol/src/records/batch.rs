@@ -3,8 +3,8 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::BatchHeader;
 use super::header::{HEADER_LEN, LENGTH_PREFIX, MAGIC};
-use super::{BatchHeader, RecordIter};
 
 /// A batch: its decoded header, and its payload as received (compressed or not). Invariant:
 /// `header.batch_length` matches the sizes of header and payload.
@@ -78,14 +78,6 @@ impl Batch {
         all.extend_from_slice(&self.header.encode());
         all.extend_from_slice(&self.payload);
         all.freeze()
-    }
-
-    /// The records, decompressed up to `limit_bytes` if necessary. The list of a record's headers may take as much again.
-    ///
-    /// # Errors
-    /// The codec is unknown, the data is corrupt, or its decompressed size exceeds the limit.
-    pub fn records(&self, limit_bytes: usize) -> Result<RecordIter, super::CompressionError> {
-        RecordIter::of(self, limit_bytes)
     }
 }
 

@@ -234,7 +234,7 @@ pub(super) fn check_records(
         return Err(CheckError::CorruptRecords(text));
     }
     let reader = codec
-        .reader(&batch.payload)
+        .reader(&batch.payload[..])
         .map_err(|source| CheckError::CorruptRecords(codec.corrupt(source).to_string()))?;
     let mut reader = Read::take(reader, DECOMPRESSED_BYTES_MAX);
     scan(&mut reader, rules.max_decompressed_bytes, batch, rules)

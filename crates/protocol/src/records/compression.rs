@@ -1,15 +1,15 @@
 //! The four codecs, always as streams and with a limit: the decompressed size is known only after
 //! decompressing, so memory is never allocated by a claimed length.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
 
 use bytes::Bytes;
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 
-use super::lz4_frame;
 use super::snappy::{SnappyReader, SnappyWriter};
 use super::zstd_reader::ZstdReader;
+use super::{OversizedRecord, lz4_frame};
 
 /// A compression codec, with its id in the batch attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -34,12 +34,28 @@ pub enum CompressionError {
     /// The decompressed size exceeds the limit.
     #[error("decompressed size exceeds the limit of {limit_bytes} bytes")]
     TooLarge { limit_bytes: usize },
+    #[error(transparent)]
+    Oversized(Box<OversizedRecord>),
     /// The compressed data is corrupt.
     #[error("corrupt {codec} data: {source}")]
     Corrupt {
         codec: &'static str,
         source: io::Error,
     },
+}
+
+impl From<CompressionError> for io::Error {
+    fn from(error: CompressionError) -> io::Error {
+        let kind = match error {
+            CompressionError::TooLarge { .. } | CompressionError::Oversized(_) => {
+                io::ErrorKind::FileTooLarge
+            }
+            CompressionError::UnknownCodec(_) | CompressionError::Corrupt { .. } => {
+                io::ErrorKind::InvalidData
+            }
+        };
+        io::Error::new(kind, error)
+    }
 }
 
 const STREAM_BUFFER_BYTES: usize = 16 * 1024;
@@ -69,15 +85,18 @@ impl Compression {
     }
 
     /// A stream that decompresses `data`. It may be endless: the caller has to limit what it reads.
-    pub(super) fn reader<'a>(self, data: &'a [u8]) -> io::Result<Box<dyn BufRead + 'a>> {
-        fn buffered<'a>(from: impl Read + 'a) -> Box<dyn BufRead + 'a> {
+    pub(super) fn reader<'a>(
+        self,
+        data: impl AsRef<[u8]> + Clone + Send + Sync + 'a,
+    ) -> io::Result<Box<dyn BufRead + Send + Sync + 'a>> {
+        fn buffered<'a>(from: impl Read + Send + Sync + 'a) -> Box<dyn BufRead + Send + Sync + 'a> {
             Box::new(BufReader::with_capacity(STREAM_BUFFER_BYTES, from))
         }
         Ok(match self {
-            Compression::None => Box::new(data),
-            Compression::Gzip => buffered(GzipReader(GzDecoder::new(data))),
+            Compression::None => Box::new(Cursor::new(data)),
+            Compression::Gzip => buffered(GzipReader(GzDecoder::new(Cursor::new(data)))),
             Compression::Snappy => Box::new(SnappyReader::new(data)),
-            Compression::Lz4 => buffered(lz4::Decoder::new(data)?),
+            Compression::Lz4 => buffered(lz4::Decoder::new(Cursor::new(data))?),
             Compression::Zstd => buffered(ZstdReader::new(data)),
         })
     }
@@ -96,16 +115,16 @@ impl Compression {
 }
 
 /// Reads all gzip members. Like Java, ignores data after the last one that does not begin another.
-struct GzipReader<'a>(GzDecoder<&'a [u8]>);
+struct GzipReader<D>(GzDecoder<Cursor<D>>);
 
-impl Read for GzipReader<'_> {
+impl<D: AsRef<[u8]> + Clone> Read for GzipReader<D> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         loop {
             let count = self.0.read(into)?;
             if count > 0 || into.is_empty() {
                 return Ok(count);
             }
-            let next = GzDecoder::new(*self.0.get_ref());
+            let next = GzDecoder::new(self.0.get_ref().clone());
             if next.header().is_none() {
                 return Ok(0);
             }

@@ -1,6 +1,6 @@
 //! Record batches (magic 2): the unit in which records are sent, stored, replicated and fetched.
 //!
-//! In reading order: the batch header, a whole batch, the records inside, validation, compression, building a
+//! In reading order: the batch header, a whole batch, the records inside, their reader, validation, compression, building a
 //! batch, and removing records from it for compaction. Nothing here depends on requests, logs or topics.
 //! Sources: KIP-98, KIP-32, `DefaultRecordBatch`, `DefaultRecord` and `LogValidator` of Apache Kafka.
 
@@ -14,6 +14,10 @@ pub mod copied;
 mod header;
 mod lz4_frame;
 mod marker;
+mod paused;
+mod reader;
+#[cfg(test)]
+mod reader_tests;
 mod record;
 pub mod restored;
 mod retain;
@@ -31,8 +35,9 @@ pub use check::{CheckError, CheckRules, CheckedBatch, RECORD_ERRORS_MAX, RecordE
 pub use compression::{Compression, CompressionError, compress, decompress};
 pub use header::{BatchHeader, HEADER_LEN, MAGIC, NO_PRODUCER_ID, NO_SEQUENCE};
 pub use marker::EndTransactionMarker;
-pub use record::{Record, RecordBytes, RecordHeader, RecordIter};
-pub use retain::{RawRecord, RawRecords};
+pub use paused::{RecordReaders, ResumableRecords};
+pub use reader::{OversizedRecord, RECORD_BYTES_ANY, RecordIter, RecordParts};
+pub use record::{Record, RecordBytes, RecordHeader};
 pub use snapshot_control::SnapshotControl;
 pub use varint::{read_varlong, write_varlong};
 pub use view::RecordView;

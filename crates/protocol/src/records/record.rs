@@ -1,4 +1,4 @@
-//! Decodes the records of a batch.
+//! A record, and how its fields are found in a stream.
 //!
 //! A record is: length, attributes (unused byte), timestamp delta, offset delta, key, value,
 //! headers; every number but the attributes a zig-zag varint, −1 for a null key or value.
@@ -8,12 +8,11 @@ use std::io::BufRead;
 use bytes::Bytes;
 
 use super::commands::{CommandKinds, EXPECTED_KEY_OFFSET};
-use super::compression::decompress;
 use super::varint::{invalid, read_u8, read_varint, read_varlong};
 use super::{Attributes, Batch, BatchHeader, Compression, CompressionError, TimestampType};
 use crate::types::Offset;
 
-/// A record. Key, value and headers are slices of the batch, or of its decompressed payload.
+/// A record. Key, value and headers are slices of the batch, or of its reader's window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
     pub offset: Offset,
@@ -43,64 +42,13 @@ pub struct RecordHeader {
     pub value: Option<Bytes>,
 }
 
-/// Iterates over the records; an error is the last item.
-#[derive(Debug, Clone)]
-pub struct RecordIter {
-    header: BatchHeader,
-    rest: Bytes,
-    left: i32,
-    /// Of one record. A header takes two bytes in a batch, and 32 times as much in memory.
-    headers_max: usize,
-}
-
-impl RecordIter {
-    pub(super) fn of(batch: &Batch, limit_bytes: usize) -> Result<RecordIter, CompressionError> {
-        let rest = match codec_of(batch.header.attributes)? {
-            Compression::None => batch.payload.clone(),
-            codec => decompress(codec, &batch.payload, limit_bytes)?,
-        };
-        Ok(RecordIter {
-            header: batch.header,
-            rest,
-            left: batch.header.record_count,
-            headers_max: limit_bytes / size_of::<RecordHeader>(),
-        })
-    }
-
-    fn read(&mut self) -> std::io::Result<Record> {
-        let length = read_from(&mut self.rest, |source| read_varint(source))?;
-        let length = usize::try_from(length).map_err(|_| invalid("negative record length"))?;
-        if length > self.rest.len() {
-            return Err(invalid("a record extends past the end of its batch"));
-        }
-        let mut body = self.rest.split_to(length);
-        let (timestamp_delta, offset_delta) = read_from(&mut body, |source| {
-            read_u8(source)?;
-            Ok((read_varlong(source)?, read_varint(source)?))
-        })?;
-        Ok(Record {
-            offset: self.header.base_offset.saturating_add(offset_delta.into()),
-            timestamp: timestamp_of(&self.header, timestamp_delta),
-            key: read_bytes(&mut body)?,
-            value: read_bytes(&mut body)?,
-            headers: read_headers(&mut body, self.headers_max)?,
-        })
-    }
-}
-
-impl Iterator for RecordIter {
-    type Item = std::io::Result<Record>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.left <= 0 {
-            return None;
-        }
-        self.left -= 1;
-        let record = self.read();
-        if record.is_err() {
-            self.left = 0;
-        }
-        Some(record)
+impl Record {
+    /// The memory that it keeps in use.
+    pub fn memory_bytes(&self) -> usize {
+        let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+        let header = |it: &RecordHeader| size_of_val(it) + it.key.len() + length(&it.value);
+        let header_bytes: usize = self.headers.iter().map(header).sum();
+        size_of::<Record>() + length(&self.key) + length(&self.value) + header_bytes
     }
 }
 
@@ -116,7 +64,7 @@ impl Batch {
     ) -> Result<Option<(i64, Offset)>, CompressionError> {
         let codec = codec_of(self.header.attributes)?;
         let broken = |source| codec.corrupt(source);
-        let mut from = codec.reader(&self.payload).map_err(broken)?;
+        let mut from = codec.reader(&self.payload[..]).map_err(broken)?;
         for _ in 0..self.header.record_count {
             let length = read_varint(&mut from).map_err(broken)?;
             let record = scan_record(&mut from, length).map_err(broken)?;
@@ -142,50 +90,6 @@ pub(super) fn codec_of(attributes: Attributes) -> Result<Compression, Compressio
     attributes
         .compression()
         .ok_or(CompressionError::UnknownCodec(attributes.0 & 7))
-}
-
-/// Runs a varint reader on the front of `bytes` and removes what it consumed.
-fn read_from<T>(
-    bytes: &mut Bytes,
-    read: impl FnOnce(&mut &[u8]) -> std::io::Result<T>,
-) -> std::io::Result<T> {
-    let mut source = &bytes[..];
-    let value = read(&mut source)?;
-    let used = bytes.len() - source.len();
-    let _ = bytes.split_to(used);
-    Ok(value)
-}
-
-fn read_bytes(body: &mut Bytes) -> std::io::Result<Option<Bytes>> {
-    let length = read_from(body, |source| read_varint(source))?;
-    if length == -1 {
-        return Ok(None);
-    }
-    match usize::try_from(length) {
-        Ok(length) if length <= body.len() => Ok(Some(body.split_to(length))),
-        _ => Err(invalid("a field extends past the end of its record")),
-    }
-}
-
-fn read_headers(body: &mut Bytes, count_max: usize) -> std::io::Result<Vec<RecordHeader>> {
-    let count = read_from(body, |source| read_varint(source))?;
-    let count = usize::try_from(count).map_err(|_| invalid("negative header count"))?;
-    if count > body.len() / 2 {
-        return Err(invalid(
-            "the header count is too large for the size of the record",
-        ));
-    }
-    if count > count_max {
-        return Err(invalid("the record has too many headers"));
-    }
-    let mut headers = Vec::with_capacity(count);
-    for _ in 0..count {
-        headers.push(RecordHeader {
-            key: read_bytes(body)?.ok_or_else(|| invalid("null header key"))?,
-            value: read_bytes(body)?,
-        });
-    }
-    Ok(headers)
 }
 
 /// The result of [`scan_record`].
@@ -274,17 +178,6 @@ mod tests {
     use std::io::BufReader;
 
     use super::*;
-
-    #[test]
-    fn the_headers_of_a_record_take_no_more_memory_than_the_limit() {
-        let mut builder = crate::records::BatchBuilder::new(Compression::Zstd);
-        builder.push(0, None, None, &[("", None); 1000]);
-        let batch = builder.build().unwrap();
-        let read = |limit_bytes| batch.records(limit_bytes).unwrap().next().unwrap();
-        let needed_bytes = 1000 * size_of::<RecordHeader>();
-        assert_eq!(read(needed_bytes).unwrap().headers.len(), 1000);
-        assert!(read(needed_bytes - 1).is_err());
-    }
 
     #[test]
     fn a_record_is_scanned_alike_however_much_of_it_is_buffered() {

@@ -92,11 +92,8 @@ mod tests {
     fn batch(base_offset: i64, indexes: &[usize]) -> Batch {
         let mut builder = BatchBuilder::new(Compression::Gzip);
         (0..3).for_each(|_| builder.push(7, None, Some(b"v"), &[]));
-        let records = builder.build().unwrap().raw_records(1000).unwrap();
-        let all = Vec::from_iter(records.iter().map(Result::unwrap));
-        let mut batch = records
-            .build_batch(&Vec::from_iter(indexes.iter().map(|it| all[*it])), None)
-            .unwrap();
+        let keeps = |index, _: &crate::records::RecordView<'_>| indexes.contains(&(index as usize));
+        let mut batch = builder.build().unwrap().retain(1000, None, keeps).unwrap();
         batch.header.base_offset = Offset(base_offset);
         for_restore(batch)
     }

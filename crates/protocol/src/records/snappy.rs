@@ -63,43 +63,41 @@ impl SnappyWriter {
 }
 
 /// Decompresses block by block; only one is in memory.
-pub(super) struct SnappyReader<'a> {
-    rest: &'a [u8],
+pub(super) struct SnappyReader<D> {
+    compressed: D,
+    /// The number of compressed bytes that are left.
+    left: usize,
     framed: bool,
     block: Vec<u8>,
     at: usize,
 }
 
-impl<'a> SnappyReader<'a> {
-    pub(super) fn new(data: &'a [u8]) -> SnappyReader<'a> {
-        let framed = data.len() >= SNAPPY_HEADER_LEN && data.starts_with(&SNAPPY_MAGIC);
+impl<D: AsRef<[u8]>> SnappyReader<D> {
+    pub(super) fn new(compressed: D) -> SnappyReader<D> {
+        let data = compressed.as_ref();
         SnappyReader {
-            rest: data,
-            framed,
+            framed: data.len() >= SNAPPY_HEADER_LEN && data.starts_with(&SNAPPY_MAGIC),
+            left: data.len(),
+            compressed,
             block: Vec::new(),
             at: 0,
         }
     }
 
     fn next_block(&mut self) -> io::Result<()> {
-        let compressed = if self.framed {
-            if self.rest.starts_with(&SNAPPY_MAGIC) {
-                self.rest = self.rest.get(SNAPPY_HEADER_LEN..).unwrap_or_default();
+        let all = self.compressed.as_ref();
+        let mut compressed = &all[all.len() - std::mem::take(&mut self.left)..];
+        if self.framed {
+            if compressed.starts_with(&SNAPPY_MAGIC) {
+                compressed = compressed.get(SNAPPY_HEADER_LEN..).unwrap_or_default();
             }
-            let Some((length, rest)) = self.rest.split_first_chunk() else {
-                self.rest = &[];
+            let Some((length, rest)) = compressed.split_first_chunk() else {
                 return Ok(());
             };
-            let length = u32::from_be_bytes(*length) as usize;
-            if length > rest.len() {
-                return Err(invalid("a snappy block is truncated"));
-            }
-            let (block, rest) = rest.split_at(length);
-            self.rest = rest;
-            block
-        } else {
-            std::mem::take(&mut self.rest)
-        };
+            let split = rest.split_at_checked(u32::from_be_bytes(*length) as usize);
+            let (block, rest) = split.ok_or_else(|| invalid("a snappy block is truncated"))?;
+            (compressed, self.left) = (block, rest.len());
+        }
         let uncompressed_len = snap::raw::decompress_len(compressed)?;
         if uncompressed_len > compressed.len().saturating_mul(SNAPPY_MAX_RATIO) {
             return Err(invalid(
@@ -113,7 +111,7 @@ impl<'a> SnappyReader<'a> {
     }
 }
 
-impl Read for SnappyReader<'_> {
+impl<D: AsRef<[u8]>> Read for SnappyReader<D> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let available = self.fill_buf()?;
         let taken = available.len().min(into.len());
@@ -123,9 +121,9 @@ impl Read for SnappyReader<'_> {
     }
 }
 
-impl BufRead for SnappyReader<'_> {
+impl<D: AsRef<[u8]>> BufRead for SnappyReader<D> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.at == self.block.len() && !self.rest.is_empty() {
+        while self.at == self.block.len() && self.left > 0 {
             self.next_block()?;
         }
         Ok(&self.block[self.at..])

@@ -1,11 +1,12 @@
 //! Looks at keys, values and headers of a batch without copying them.
 
-use std::io::{self, BufRead, Read};
-use std::ops::ControlFlow;
+use std::io;
 
-use super::record::{codec_of, timestamp_of};
+use bytes::Bytes;
+
+use super::record::timestamp_of;
 use super::varint::{invalid, read_u8, read_varint, read_varlong};
-use super::{Batch, BatchHeader, Compression, CompressionError};
+use super::{BatchHeader, Compression, Record, RecordHeader};
 use crate::Offset;
 
 /// A record, borrowed from its batch or from a buffer.
@@ -20,19 +21,65 @@ pub struct RecordView<'a> {
     pub compression: Compression,
     /// Their count, then the headers.
     headers: &'a [u8],
+    /// The encoded record from its offset on.
+    pub(super) after_timestamp: &'a [u8],
+    /// The size of what its reader has left out.
+    omitted_bytes: usize,
 }
 
 impl<'a> RecordView<'a> {
     #[inline]
-    fn read(batch: &BatchHeader, mut body: &'a [u8]) -> io::Result<RecordView<'a>> {
+    pub(super) fn read(
+        batch: &BatchHeader,
+        mut body: &'a [u8],
+        omitted_bytes: usize,
+    ) -> io::Result<RecordView<'a>> {
         read_u8(&mut body)?;
         Ok(RecordView {
             timestamp: timestamp_of(batch, read_varlong(&mut body)?),
+            after_timestamp: body,
             offset: batch.base_offset.saturating_add(read_varlong(&mut body)?),
             key: read_slice(&mut body)?,
             value: read_slice(&mut body)?,
             compression: batch.attributes.compression().unwrap_or(Compression::None),
             headers: body,
+            omitted_bytes,
+        })
+    }
+
+    /// The offset of the record whose body begins with these bytes.
+    pub(super) fn offset_in(batch: &BatchHeader, mut head: &[u8]) -> io::Result<Offset> {
+        read_u8(&mut head)?;
+        read_varlong(&mut head)?;
+        Ok(batch.base_offset.saturating_add(read_varlong(&mut head)?))
+    }
+
+    /// The memory for the list of headers in a [`Record`]. A header can take two bytes in a batch, and 32 times as much there.
+    pub(super) fn header_list_bytes(&self) -> io::Result<usize> {
+        let mut rest = self.headers;
+        let count = usize::try_from(read_varint(&mut rest)?).ok();
+        let count = count.filter(|it| *it <= rest.len() / 2);
+        let count = count.ok_or_else(|| invalid("the header count does not fit the record"))?;
+        Ok(count * size_of::<RecordHeader>())
+    }
+
+    /// `window` is the buffer from which it is borrowed.
+    pub(super) fn to_record(self, window: &Bytes) -> io::Result<Record> {
+        let (mut rest, share) = (self.headers, |it| window.slice_ref(it));
+        let count = usize::try_from(read_varint(&mut rest)?).unwrap_or(0);
+        let mut headers = Vec::with_capacity(count.min(rest.len() / 2));
+        for _ in 0..count {
+            headers.push(RecordHeader {
+                key: share(read_slice(&mut rest)?.ok_or_else(|| invalid("null header key"))?),
+                value: read_slice(&mut rest)?.map(share),
+            });
+        }
+        Ok(Record {
+            offset: self.offset,
+            timestamp: self.timestamp,
+            key: self.key.map(share),
+            value: self.value.map(share),
+            headers,
         })
     }
 
@@ -46,7 +93,8 @@ impl<'a> RecordView<'a> {
 
     /// The size of the key, the value and the headers.
     pub fn size_bytes(&self) -> usize {
-        self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + self.headers.len()
+        let length = |it: Option<&[u8]>| it.map_or(0, <[u8]>::len);
+        length(self.key) + length(self.value) + self.headers.len() + self.omitted_bytes
     }
 
     /// The value of the last header with this key.
@@ -61,66 +109,6 @@ impl<'a> RecordView<'a> {
         }
         found
     }
-}
-
-impl Batch {
-    /// Calls `visit` with each record and its index, until it breaks. Compressed batches are decompressed as a stream, with
-    /// one record in memory.
-    ///
-    /// # Errors
-    /// The data is corrupt, or a decompressed record is larger than `record_bytes_max`.
-    pub fn visit_records<B>(
-        &self,
-        record_bytes_max: usize,
-        visit: impl FnMut(i32, RecordView<'_>) -> ControlFlow<B>,
-    ) -> Result<ControlFlow<B>, CompressionError> {
-        let header = &self.header;
-        match codec_of(self.header.attributes)? {
-            codec @ Compression::None => {
-                visit_stream(&mut &self.payload[..], codec, header, usize::MAX, visit)
-            }
-            codec => {
-                let stream = codec.reader(&self.payload);
-                let mut stream = stream.map_err(|source| codec.corrupt(source))?;
-                visit_stream(&mut stream, codec, header, record_bytes_max, visit)
-            }
-        }
-    }
-}
-
-fn visit_stream<B>(
-    from: &mut impl BufRead,
-    codec: Compression,
-    header: &BatchHeader,
-    limit_bytes: usize,
-    mut visit: impl FnMut(i32, RecordView<'_>) -> ControlFlow<B>,
-) -> Result<ControlFlow<B>, CompressionError> {
-    let broken = |source| codec.corrupt(source);
-    let mut buffer = Vec::new();
-    for index in 0..header.record_count {
-        let length = usize::try_from(read_varint(from).map_err(broken)?);
-        let length = length.map_err(|_| broken(invalid("negative record length")))?;
-        if length > limit_bytes {
-            return Err(CompressionError::TooLarge { limit_bytes });
-        }
-        let flow = match from.fill_buf().map_err(broken)?.get(..length) {
-            Some(body) => {
-                let flow = visit(index, RecordView::read(header, body).map_err(broken)?);
-                from.consume(length);
-                flow
-            }
-            None => {
-                buffer.clear();
-                let mut body = Read::take(&mut *from, length as u64);
-                body.read_to_end(&mut buffer).map_err(broken)?;
-                visit(index, RecordView::read(header, &buffer).map_err(broken)?)
-            }
-        };
-        if flow.is_break() {
-            return Ok(flow);
-        }
-    }
-    Ok(ControlFlow::Continue(()))
 }
 
 #[inline]

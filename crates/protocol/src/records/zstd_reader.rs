@@ -16,32 +16,36 @@ thread_local! {
 }
 
 /// Reads all frames of its input.
-pub(super) struct ZstdReader<'a> {
+pub(super) struct ZstdReader<D> {
     context: Option<DCtx<'static>>,
-    input: InBuffer<'a>,
+    compressed: D,
+    position: usize,
     is_frame_complete: bool,
 }
 
-impl<'a> ZstdReader<'a> {
-    pub(super) fn new(compressed: &'a [u8]) -> ZstdReader<'a> {
+impl<D> ZstdReader<D> {
+    pub(super) fn new(compressed: D) -> ZstdReader<D> {
         ZstdReader {
             context: KEPT_CONTEXT.take(),
-            input: InBuffer::around(compressed),
+            compressed,
+            position: 0,
             is_frame_complete: false,
         }
     }
 }
 
-impl Read for ZstdReader<'_> {
+impl<D: AsRef<[u8]>> Read for ZstdReader<D> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let context = self.context.get_or_insert_with(DCtx::create);
         let mut output = OutBuffer::around(into);
         while output.pos() == 0 && output.capacity() > 0 {
-            let is_at_end = self.input.pos == self.input.src.len();
+            let mut input = InBuffer::around(&self.compressed.as_ref()[self.position..]);
+            let is_at_end = input.src.is_empty();
             if is_at_end && self.is_frame_complete {
                 break;
             }
-            let wanted = context.decompress_stream(&mut output, &mut self.input);
+            let wanted = context.decompress_stream(&mut output, &mut input);
+            self.position += input.pos;
             self.is_frame_complete =
                 wanted.map_err(|code| io::Error::other(get_error_name(code)))? == 0;
             if is_at_end && !self.is_frame_complete && output.pos() == 0 {
@@ -55,7 +59,7 @@ impl Read for ZstdReader<'_> {
     }
 }
 
-impl Drop for ZstdReader<'_> {
+impl<D> Drop for ZstdReader<D> {
     fn drop(&mut self) {
         if let Some(mut context) = self.context.take()
             && context.sizeof() <= KEPT_BYTES_MAX

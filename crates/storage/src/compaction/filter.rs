@@ -1,9 +1,10 @@
 //! Filters the records of a batch.
 
 use std::io;
+use std::ops::ControlFlow;
 
 use ottla_platform::seed::HashMap;
-use ottla_protocol::records::{Batch, BatchHeader, CompressionError, RawRecord, RawRecords};
+use ottla_protocol::records::{Batch, BatchHeader, RecordView};
 use ottla_protocol::{Offset, ProducerEpoch};
 
 use super::transactions::MarkerStatus;
@@ -31,7 +32,7 @@ pub(crate) struct CompactionFilter {
     pub(crate) pass_end: Offset,
     pub(crate) now_ms: i64,
     /// The largest size to which a batch is decompressed.
-    pub(crate) batch_bytes_max: usize,
+    pub(crate) record_bytes_max: usize,
     /// How long tombstones, and markers without data, are retained after their first compaction.
     pub(crate) delete_retention_ms: i64,
     /// Tombstones and markers at or above this offset are retained: a replica may still have the
@@ -72,7 +73,7 @@ impl CompactionFilter {
             end,
             pass_end: end,
             now_ms: 0,
-            batch_bytes_max: usize::MAX,
+            record_bytes_max: usize::MAX,
             delete_retention_ms: 0,
             deletable_below: Offset::ZERO,
             is_by_key: true,
@@ -172,46 +173,46 @@ impl CompactionFilter {
         if !properties.has_no_data || delete_horizon(&batch.header).is_some() {
             return Ok(FilteredBatch::Unchanged);
         }
-        let records = raw_records(batch, self.batch_bytes_max)?;
-        let all = records.iter().collect::<io::Result<Vec<_>>>()?;
         let horizon_ms = self.now_ms.saturating_add(self.delete_retention_ms);
-        Ok(FilteredBatch::Rewritten(
-            records.build_batch(&all, Some(horizon_ms))?,
-        ))
+        Ok(FilteredBatch::Rewritten(batch.retain(
+            self.record_bytes_max,
+            Some(horizon_ms),
+            |_, _| true,
+        )?))
     }
 
     fn newest_records(&self, batch: &Batch) -> io::Result<FilteredBatch> {
         let header = &batch.header;
         let horizon_ms = delete_horizon(header);
         let tombstones_stay = horizon_ms.is_none_or(|horizon_ms| self.now_ms < horizon_ms);
-        let records = raw_records(batch, self.batch_bytes_max)?;
         let (mut kept, mut has_tombstones) = (Vec::new(), false);
-        for record in records.iter() {
-            let record = record?;
-            let offset = records.offset_of(&record);
+        let _ = batch.visit_records(self.record_bytes_max, |_, record| {
             let is_delivered = self
                 .delivered
-                .is_some_and(|it| it.contains(offset, records.timestamp_of(&record)));
-            if !is_delivered && self.is_retained(&record, offset, tombstones_stay) {
-                has_tombstones |= self.is_by_key && !record.has_value;
-                kept.push(record);
-            }
-        }
+                .is_some_and(|it| it.contains(record.offset, record.timestamp));
+            let is_kept = !is_delivered && self.is_retained(&record, tombstones_stay);
+            has_tombstones |= is_kept && self.is_by_key && record.value.is_none();
+            kept.push(is_kept);
+            ControlFlow::<()>::Continue(())
+        })?;
         let new_horizon_ms = (has_tombstones && horizon_ms.is_none())
             .then(|| self.now_ms.saturating_add(self.delete_retention_ms));
-        if kept.is_empty() {
+        if !kept.contains(&true) {
             return Ok(FilteredBatch::Removed);
         }
-        if kept.len() == header.record_count as usize && new_horizon_ms.is_none() {
+        if !kept.contains(&false) && new_horizon_ms.is_none() {
             return Ok(FilteredBatch::Unchanged);
         }
-        Ok(FilteredBatch::Rewritten(
-            records.build_batch(&kept, new_horizon_ms)?,
-        ))
+        Ok(FilteredBatch::Rewritten(batch.retain(
+            self.record_bytes_max,
+            new_horizon_ms,
+            |index, _| kept[index as usize],
+        )?))
     }
 
     /// Records without a key are removed: they were written before the topic was compacted.
-    fn is_retained(&self, record: &RawRecord<'_>, offset: Offset, tombstones_stay: bool) -> bool {
+    fn is_retained(&self, record: &RecordView<'_>, tombstones_stay: bool) -> bool {
+        let offset = record.offset;
         if offset >= self.end || !self.is_by_key {
             return true;
         }
@@ -219,7 +220,7 @@ impl CompactionFilter {
             return self.is_waiting;
         };
         let is_newest = !self.offset_map.is_superseded(key, offset);
-        is_newest && (record.has_value || tombstones_stay || offset >= self.deletable_below)
+        is_newest && (record.value.is_some() || tombstones_stay || offset >= self.deletable_below)
     }
 }
 
@@ -227,20 +228,6 @@ impl CompactionFilter {
 fn delete_horizon(header: &BatchHeader) -> Option<i64> {
     let is_set = header.attributes.has_delete_horizon();
     is_set.then_some(header.base_timestamp)
-}
-
-/// The records of a batch, decompressed but not decoded.
-pub(crate) fn raw_records(batch: &Batch, bytes_max: usize) -> io::Result<RawRecords> {
-    let records = batch.raw_records(bytes_max);
-    records.map_err(|error| {
-        let kind = match error {
-            CompressionError::TooLarge { .. } => io::ErrorKind::FileTooLarge,
-            CompressionError::UnknownCodec(_) | CompressionError::Corrupt { .. } => {
-                io::ErrorKind::InvalidData
-            }
-        };
-        io::Error::new(kind, error)
-    })
 }
 
 #[cfg(test)]
@@ -281,7 +268,7 @@ mod tests {
     fn filter(newest: &[(&str, i64)]) -> CompactionFilter {
         let mut map = OffsetMap::with_capacity(100, 0.5);
         for (key, offset) in newest {
-            map.put_all(&[(key.as_bytes(), Offset(*offset))]).unwrap();
+            assert_eq!(map.put_keys([key.as_bytes()], *offset), None);
         }
         let mut filter = CompactionFilter::new(map, Offset(1_000));
         (filter.now_ms, filter.delete_retention_ms) = (NOW, RETENTION);
@@ -344,7 +331,7 @@ mod tests {
         let mut builder = BatchBuilder::new(Compression::Zstd);
         builder.push(5, Some(b"a"), Some(&[0; 2_000]), &[]);
         let (batch, mut filter) = (builder.build().unwrap(), filter(&[]));
-        filter.batch_bytes_max = 1_000;
+        filter.record_bytes_max = 1_000;
         let error = filter.filter(&batch).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::FileTooLarge);
     }

@@ -10,7 +10,7 @@ mod need;
 mod offset_map;
 mod transactions;
 
-pub(crate) use filter::{CompactionFilter, FilteredBatch, raw_records};
+pub(crate) use filter::{CompactionFilter, FilteredBatch};
 pub use need::CompactionNeed;
 pub(crate) use need::{CleanableSegment, CompactionLimits, group_segments};
 pub(crate) use offset_map::{OffsetMap, SLOT_BYTES};

@@ -9,9 +9,12 @@
 
 use std::hash::{BuildHasher, Hasher};
 use std::hint::black_box;
+use std::io;
+use std::ops::ControlFlow;
 
 use ottla_platform::seed::Hashing;
 use ottla_protocol::Offset;
+use ottla_protocol::records::RecordIter;
 use smallvec::SmallVec;
 
 /// An open-addressed hash table with a fixed number of slots.
@@ -58,25 +61,38 @@ impl OffsetMap {
         }
     }
 
-    /// Sets the offsets of keys, in their order.
+    /// Sets the offsets of the keys of the records from an offset on. Returns the offset at which it has stopped, if that key is
+    /// new and the map is full.
     ///
     /// # Errors
-    /// The offset at which it has stopped: that key is new, and the map is full.
-    pub(crate) fn put_all(&mut self, keys: &[(&[u8], Offset)]) -> Result<(), Offset> {
-        for keys in keys.chunks(PREFETCH_KEYS) {
-            let hashes: SmallVec<_, PREFETCH_KEYS> =
-                keys.iter().map(|(key, _)| self.hash(key)).collect();
-            // Nothing depends on these loads, so their cache misses overlap.
-            for hash in &hashes {
-                black_box(self.slots[self.home_slot(*hash)]);
+    /// The records cannot be read.
+    pub(crate) fn put_records(
+        &mut self,
+        mut records: RecordIter,
+        from: Offset,
+    ) -> io::Result<Option<Offset>> {
+        let mut keys = SmallVec::<_, PREFETCH_KEYS>::new();
+        records.skip_to(from);
+        let visited = records.visit(|_, record| {
+            keys.extend(record.key.map(|it| (self.hash(it), record.offset)));
+            if keys.len() == PREFETCH_KEYS {
+                self.put_all(&keys)?;
+                keys.clear();
             }
-            for (hash, (_, offset)) in hashes.iter().zip(keys) {
-                if !self.put(*hash, *offset) {
-                    return Err(*offset);
-                }
-            }
+            ControlFlow::Continue(())
+        })?;
+        Ok(visited
+            .break_value()
+            .or_else(|| self.put_all(&keys).break_value()))
+    }
+
+    fn put_all(&mut self, keys: &[([u64; 2], Offset)]) -> ControlFlow<Offset> {
+        // Nothing depends on these loads, so their cache misses overlap.
+        for (hash, _) in keys {
+            black_box(self.slots[self.home_slot(*hash)]);
         }
-        Ok(())
+        let rejected = keys.iter().find(|(hash, offset)| !self.put(*hash, *offset));
+        rejected.map_or(ControlFlow::Continue(()), |it| ControlFlow::Break(it.1))
     }
 
     fn put(&mut self, key: [u64; 2], offset: Offset) -> bool {
@@ -151,16 +167,33 @@ impl OffsetMap {
 mod tests {
     use std::collections::HashMap;
 
+    use ottla_protocol::records::{BatchBuilder, Compression};
     use proptest::prelude::*;
 
     use super::*;
 
+    impl OffsetMap {
+        /// The keys get consecutive offsets.
+        pub(crate) fn put_keys<'a>(
+            &mut self,
+            keys: impl IntoIterator<Item = &'a [u8]>,
+            first: i64,
+        ) -> Option<Offset> {
+            let mut builder = BatchBuilder::new(Compression::None);
+            keys.into_iter()
+                .for_each(|key| builder.push(0, Some(key), None, &[]));
+            let mut batch = builder.build().unwrap();
+            batch.header.base_offset = Offset(first);
+            self.put_records(batch.records(0).unwrap(), Offset::ZERO)
+                .unwrap()
+        }
+    }
+
     #[test]
     fn nothing_is_put_after_the_key_that_does_not_fit() {
         let keys: Vec<u8> = (0..=40).chain([0]).collect();
-        let records: Vec<_> = keys.chunks(1).zip((0..).map(Offset)).collect();
         let mut map = OffsetMap::with_capacity(40, 0.9);
-        assert_eq!(map.put_all(&records), Err(Offset(40)));
+        assert_eq!(map.put_keys(keys.chunks(1), 0), Some(Offset(40)));
         assert_eq!(map.get(&[39]), Some(Offset(39)));
         assert_eq!(map.get(&[0]), Some(Offset(0)));
     }
@@ -173,8 +206,7 @@ mod tests {
         ) {
             // The marks end after 72 offsets.
             let mut map = OffsetMap::with_capacity(8, 1.0);
-            let records: Vec<_> = keys.chunks(1).zip((first..).map(Offset)).collect();
-            prop_assert_eq!(map.put_all(&records), Ok(()));
+            prop_assert_eq!(map.put_keys(keys.chunks(1), first), None);
             for (at, key) in keys.iter().enumerate() {
                 let offset = Offset(first + at as i64);
                 prop_assert_eq!(map.is_superseded(&[*key], offset), keys[at + 1..].contains(key));
@@ -191,7 +223,7 @@ mod tests {
             let mut model: HashMap<u16, i64> = HashMap::new();
             for (key, offset) in notes {
                 let fits = model.len() < room || model.contains_key(&key);
-                prop_assert_eq!(newest.put_all(&[(&key.to_be_bytes(), Offset(offset))]).is_ok(), fits);
+                prop_assert_eq!(newest.put_keys([&key.to_be_bytes()[..]], offset).is_none(), fits);
                 if fits {
                     model.insert(key, offset);
                 }

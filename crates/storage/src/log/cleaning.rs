@@ -19,7 +19,7 @@ use super::segment_rewriter::SegmentRewriter;
 use super::shared::{LogInner, LogShared};
 use crate::compaction::{
     CleanableSegment, CleanedTransactions, CompactionFilter, CompactionNeed, FilteredBatch,
-    OffsetMap, SLOT_BYTES, group_segments, raw_records,
+    OffsetMap, SLOT_BYTES, group_segments,
 };
 use crate::frame::{Frame, RaftOnly};
 use crate::segment::Segment;
@@ -34,8 +34,8 @@ pub struct CleaningOptions {
     pub memory_bytes: usize,
     /// Maximum load factor of the offset map (`log.cleaner.io.buffer.load.factor`).
     pub load_factor: f64,
-    /// A batch that decompresses to more ends the pass with an error (`ottla.cleaner.batch.bytes.max`).
-    pub batch_bytes_max: usize,
+    /// A record that decompresses to more ends the pass with an error (`ottla.cleaner.batch.bytes.max`).
+    pub record_bytes_max: usize,
     /// Tombstones and markers at or above this offset are kept: a replica may still have the
     /// records that they delete.
     pub deletable_below: Offset,
@@ -237,7 +237,7 @@ impl CleaningPass {
                 index,
                 frame,
                 self.need.first_dirty,
-                self.options.batch_bytes_max,
+                self.options.record_bytes_max,
             )? {
                 break true;
             }
@@ -281,7 +281,7 @@ impl CleaningPass {
         filter.now_ms = self.options.now_ms;
         filter.delete_retention_ms = retention_ms;
         filter.deletable_below = self.options.deletable_below;
-        filter.batch_bytes_max = self.options.batch_bytes_max;
+        filter.record_bytes_max = self.options.record_bytes_max;
         filter.pass_end = self.need.end;
         self.log
             .inner
@@ -424,7 +424,7 @@ impl OffsetMapBuild {
         index: LogIndex,
         frame: Frame,
         first_dirty: Offset,
-        batch_bytes_max: usize,
+        record_bytes_max: usize,
     ) -> io::Result<bool> {
         let next_offset = frame.header.next_offset();
         let is_raft_only = frame.is_raft_only();
@@ -434,18 +434,8 @@ impl OffsetMapBuild {
         } else if batch.header.attributes.is_control() {
             self.transactions.on_marker_read(&batch);
         } else if !self.transactions.on_batch_read(&batch.header) {
-            let records = raw_records(&batch, batch_bytes_max)?;
-            let mut keys = Vec::new();
-            for record in records.iter() {
-                let record = record?;
-                let offset = records.offset_of(&record);
-                if let Some(key) = record.key
-                    && offset >= first_dirty
-                {
-                    keys.push((key, offset));
-                }
-            }
-            if let Err(offset) = self.newest.put_all(&keys) {
+            let records = batch.records(record_bytes_max)?;
+            if let Some(offset) = self.newest.put_records(records, first_dirty)? {
                 tracing::debug!(
                     index = index.0,
                     offset = offset.0,

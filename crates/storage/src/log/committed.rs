@@ -4,14 +4,14 @@ use std::io;
 use std::ops::ControlFlow;
 
 use ottla_protocol::Offset;
-use ottla_protocol::records::{Batch, Batches, RecordView};
+use ottla_protocol::records::{Batch, Batches, RecordParts, RecordView};
 
 use super::handle::Log;
 use super::types::ReadError;
 
 const READ_BYTES: usize = 256 << 10;
-/// Of one decompressed record.
-pub(crate) const RECORD_BYTES_MAX: usize = 256 << 20;
+/// Of what is held of one decompressed record. Only delayed records are read whole, and Produce rejects larger ones.
+const RECORD_BYTES_MAX: usize = 64 << 20;
 
 impl Log {
     /// Calls `visit` with the records from an offset up to `stable_end`, the last stable offset. It leaves out markers and
@@ -23,6 +23,7 @@ impl Log {
         &self,
         from: Offset,
         stable_end: Offset,
+        parts: RecordParts,
         mut visit: impl FnMut(RecordView<'_>) -> ControlFlow<()>,
     ) -> io::Result<Offset> {
         let mut next = from;
@@ -47,13 +48,12 @@ impl Log {
                 {
                     continue;
                 }
-                let flow = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
-                    if record.offset < from {
-                        ControlFlow::Continue(())
-                    } else {
-                        visit(record).map_break(|()| record.offset)
-                    }
-                });
+                let mut records = batch
+                    .records(RECORD_BYTES_MAX)
+                    .map_err(io::Error::other)?
+                    .with_parts(parts);
+                records.skip_to(from);
+                let flow = records.visit(|_, record| visit(record).map_break(|()| record.offset));
                 if let ControlFlow::Break(offset) = flow.map_err(io::Error::other)? {
                     return Ok(offset);
                 }
@@ -70,6 +70,7 @@ impl Log {
     pub fn visit_at(
         &self,
         mut offsets: &[Offset],
+        parts: RecordParts,
         mut visit: impl FnMut(RecordView<'_>) -> ControlFlow<()>,
     ) -> io::Result<()> {
         while let [first, ..] = offsets {
@@ -78,12 +79,15 @@ impl Log {
             };
             let end = batches[0].header.next_offset();
             let (wanted, later) = offsets.split_at(offsets.partition_point(|it| *it < end).max(1));
-            let flow = batches[0].visit_records(RECORD_BYTES_MAX, |_, record| {
-                match wanted.binary_search(&record.offset) {
-                    Ok(_) => visit(record).map_break(|()| true),
-                    Err(at) if at == wanted.len() => ControlFlow::Break(false),
-                    Err(_) => ControlFlow::Continue(()),
-                }
+            let mut records = batches[0]
+                .records(RECORD_BYTES_MAX)
+                .map_err(io::Error::other)?
+                .with_parts(parts);
+            records.skip_to(*first);
+            let flow = records.visit(|_, record| match wanted.binary_search(&record.offset) {
+                Ok(_) => visit(record).map_break(|()| true),
+                Err(at) if at == wanted.len() => ControlFlow::Break(false),
+                Err(_) => ControlFlow::Continue(()),
             });
             if flow.map_err(io::Error::other)? == ControlFlow::Break(true) {
                 break;

@@ -7,7 +7,7 @@ use std::io;
 use std::ops::ControlFlow;
 
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::records::{Batch, BatchHeader};
+use ottla_protocol::records::{Batch, BatchHeader, RecordParts};
 use ottla_protocol::{LeaderEpoch, Offset};
 
 use super::handle::Log;
@@ -95,7 +95,7 @@ impl Log {
             || !self.is_compacted()
             || self.shared.inner.lock().config.is_waiting;
         if !exists {
-            self.visit_at(&[offset], |_| {
+            self.visit_at(&[offset], RecordParts::WithoutValue, |_| {
                 exists = true;
                 ControlFlow::Break(())
             })?;

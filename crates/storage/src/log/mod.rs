@@ -52,7 +52,6 @@ mod types;
 
 pub(crate) use catch_up::mark_lost_in_wal;
 pub use cleaning::{CleaningOptions, CleaningPass, CleaningStats};
-pub(crate) use committed::RECORD_BYTES_MAX;
 pub use copy::LogCopy;
 pub use delivered::DeliveredRecords;
 pub use foundation::LogFoundation;

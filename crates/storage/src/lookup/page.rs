@@ -2,15 +2,13 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::ops::ControlFlow;
 
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
-use ottla_protocol::records::{Batch, BatchBuilder, Compression, RecordView};
+use ottla_protocol::records::{Batch, BatchBuilder, Compression, CompressionError, Record};
 
 use super::KeyQuery;
 use crate::Log;
-use crate::log::RECORD_BYTES_MAX;
 
 /// A page ends with the record that reaches one of these sizes.
 const RESULT_BYTES_MAX: usize = 1 << 20;
@@ -81,7 +79,7 @@ impl KeyPage {
     /// Takes the batch at the next unread offset. If the record has been deleted, that is a later batch or none. Blocks.
     ///
     /// # Errors
-    /// The batch is corrupt.
+    /// The batch is corrupt, or a record of the key is oversized.
     pub fn add(&mut self, batch: Option<&Batch>) -> io::Result<()> {
         let (Some(batch), Some(first)) = (batch, self.unread.front().copied()) else {
             self.unread.pop_front();
@@ -91,35 +89,45 @@ impl KeyPage {
             batch.header.next_offset().max(first.saturating_add(1)),
             self.read_bytes,
         );
-        let flow = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
-            self.read_bytes += record.size_bytes();
+        let mut records = batch
+            .records(self.query.record_bytes_max)
+            .map_err(io::Error::other)?;
+        while let Some(wanted) = self.unread.front().copied().filter(|it| *it < end) {
+            records.skip_to(wanted);
+            let read = records.next();
+            self.read_bytes = read_before + records.read_bytes().max(batch.size_bytes());
+            let (record, oversized) = match read {
+                Some(Err(CompressionError::Oversized(it))) => (it.head.clone(), Some(it)),
+                Some(record) => (record.map_err(io::Error::other)?, None),
+                None => break,
+            };
             while let Some(offset) = self.unread.pop_front_if(|it| *it <= record.offset) {
-                if offset == record.offset && record.key == Some(&self.query.key) {
-                    self.keep(record);
+                if offset == record.offset && record.key.as_ref() == Some(&self.query.key) {
+                    if let Some(oversized) = oversized {
+                        return Err(CompressionError::Oversized(oversized).into());
+                    }
+                    self.keep(&record);
                     if self.is_full() {
-                        return ControlFlow::Break(true);
+                        return Ok(());
                     }
                 }
             }
-            match self.unread.front() {
-                Some(next) if *next < end => ControlFlow::Continue(()),
-                _ => ControlFlow::Break(false),
-            }
-        });
-        self.read_bytes = self.read_bytes.max(read_before + batch.size_bytes());
-        if flow.map_err(io::Error::other)? != ControlFlow::Break(true) {
-            while self.unread.pop_front_if(|it| *it < end).is_some() {}
         }
+        while self.unread.pop_front_if(|it| *it < end).is_some() {}
         Ok(())
     }
 
-    fn keep(&mut self, record: RecordView<'_>) {
+    fn keep(&mut self, record: &Record) {
+        let headers = record
+            .headers
+            .iter()
+            .map(|it| (&*it.key, it.value.as_deref()));
         let mut builder = BatchBuilder::new(Compression::None);
         builder.push_with(
             record.timestamp,
-            record.key,
-            record.value,
-            &Vec::from_iter(record.headers()),
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &Vec::from_iter(headers),
         );
         let mut batch = builder.build().expect("nothing is compressed");
         batch.header.base_offset = record.offset;

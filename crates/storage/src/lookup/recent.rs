@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use ottla_protocol::records::RecordParts;
 use ottla_protocol::{LeaderEpoch, Offset};
 
 use crate::runs::{DRAFT_BYTES_MAX, RunEntry};
@@ -61,17 +62,18 @@ impl RecentKeys {
     /// Returns whether the keys have reached `stable_end`. After an error, they must be dropped.
     pub(super) fn extend(&mut self, log: &Log, stable_end: Offset) -> io::Result<bool> {
         let mut read_bytes = 0;
-        self.end = log.visit_committed(self.end, stable_end, |record| {
-            if self.entries.len() >= ENTRIES_MAX || read_bytes >= 2 * DRAFT_BYTES_MAX {
-                return ControlFlow::Break(());
-            }
-            read_bytes += record.size_bytes() as u64;
-            self.entries.extend(record.key.map(|it| RunEntry {
-                key: KeyHash::of(it).0,
-                offset: record.offset,
-            }));
-            ControlFlow::Continue(())
-        })?;
+        self.end =
+            log.visit_committed(self.end, stable_end, RecordParts::WithoutValue, |record| {
+                if self.entries.len() >= ENTRIES_MAX || read_bytes >= 2 * DRAFT_BYTES_MAX {
+                    return ControlFlow::Break(());
+                }
+                read_bytes += record.size_bytes() as u64;
+                self.entries.extend(record.key.map(|it| RunEntry {
+                    key: KeyHash::of(it).0,
+                    offset: record.offset,
+                }));
+                ControlFlow::Continue(())
+            })?;
         Ok(self.end >= stable_end)
     }
 

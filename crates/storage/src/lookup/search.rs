@@ -18,6 +18,8 @@ pub struct KeyQuery {
     /// Otherwise only the newest record is wanted.
     pub is_history: bool,
     pub records_max: usize,
+    /// Of a record of the key, when it is decompressed.
+    pub record_bytes_max: usize,
 }
 
 #[derive(Debug, thiserror::Error)]

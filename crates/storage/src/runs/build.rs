@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::KeyIndex;
+use ottla_protocol::records::RecordParts;
 
 use super::draft::{DRAFT_BYTES_MAX, RunDraft};
 use super::file::{Run, RunEntry, RunKind, RunSource};
@@ -87,7 +88,10 @@ impl Log {
             return Ok(false);
         }
         let mut draft = RunDraft::new(kind, from);
-        draft.next = self.visit_committed(from, stable_end, |record| draft.add(record))?;
+        draft.next =
+            self.visit_committed(from, stable_end, RecordParts::WithoutValue, |record| {
+                draft.add(record)
+            })?;
         let is_complete = draft.next >= stable_end;
         self.write_draft(draft)?;
         if is_complete {

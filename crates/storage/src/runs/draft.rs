@@ -7,7 +7,6 @@ use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, RecordView};
 
 use super::file::{RunEntry, RunKind, RunSource};
-use crate::log::RECORD_BYTES_MAX;
 use crate::{KeyHash, Log};
 
 /// The entries are sorted in memory.
@@ -67,7 +66,7 @@ impl RunDraft {
     pub fn add_batches(&mut self, batches: &[Batch], end: Offset) -> io::Result<()> {
         let from = self.next;
         for batch in batches {
-            let flow = batch.visit_records(RECORD_BYTES_MAX, |_, record| {
+            let flow = batch.visit_keys(|record| {
                 if record.offset < from {
                     return ControlFlow::Continue(());
                 }

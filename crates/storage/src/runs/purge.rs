@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
 use ottla_protocol::Offset;
+use ottla_protocol::records::RecordParts;
 
 use super::file::{RunEntry, RunKind};
 use crate::{KeyHash, Log};
@@ -71,7 +72,7 @@ impl Log {
             words,
             salt: end.0.cast_unsigned(),
         };
-        self.visit_committed(Offset::ZERO, end, |record| {
+        self.visit_committed(Offset::ZERO, end, RecordParts::WithoutValue, |record| {
             present.add(record.offset);
             ControlFlow::Continue(())
         })?;

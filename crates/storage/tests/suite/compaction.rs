@@ -288,7 +288,7 @@ fn clean(
         now_ms,
         memory_bytes,
         load_factor: 0.9,
-        batch_bytes_max: 1 << 20,
+        record_bytes_max: 1 << 20,
         deletable_below: Offset(settled),
     };
     let mut cleaning = log.start_cleaning(need, options)?;

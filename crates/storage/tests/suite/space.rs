@@ -183,7 +183,7 @@ fn compact(log: &Log) -> std::io::Result<()> {
         now_ms: NOW,
         memory_bytes: 1 << 20,
         load_factor: 0.9,
-        batch_bytes_max: 1 << 20,
+        record_bytes_max: 1 << 20,
         deletable_below: Offset::ZERO,
     };
     let mut pass = log.start_cleaning(need, options).unwrap();

@@ -1,5 +1,7 @@
 //! Keeps producers from writing to the topics of a tenant that has reached its storage limit.
 
+use std::ops::ControlFlow;
+
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_metadata::image::MetadataImage;
@@ -15,9 +17,11 @@ pub(super) fn check_room(
     rules: &CheckRules,
 ) -> Result<(), PartitionProduceError> {
     let has_only_tombstones = || {
-        batch
-            .records(rules.max_decompressed_bytes)
-            .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| it.value.is_none())))
+        let values = batch.visit_keys(|it| {
+            it.value
+                .map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
+        });
+        values.is_ok_and(|it| it.is_continue())
     };
     match check_owners(call, image, topic) {
         Err(_) if rules.compacted && has_only_tombstones() => Ok(()),

@@ -1,7 +1,12 @@
 //! Reads as a member of a consumer group or of a share group. A record counts as processed once it has been written to
 //! the output.
 
-use ottla_client::consumer::{AcknowledgeType, GroupConsumer, OffsetResetPolicy, ShareConsumer};
+use std::collections::BTreeMap;
+
+use ottla_client::consumer::{
+    AcknowledgeType, AcquiredItem, AcquiredPartition, GroupConsumer, OffsetResetPolicy,
+    ShareConsumer,
+};
 use ottla_client::membership::GroupSubscription;
 use ottla_client::{OffsetSpec, StartFrom, TopicPartition};
 use ottla_protocol::Offset;
@@ -83,6 +88,36 @@ pub(super) async fn read_in_group(
     read.and(consumer.close().await.map_err(CommandError::from))
 }
 
+/// Prints and flushes as many records as the count allows. Returns the answers for all offsets, which release the others.
+async fn print_acquired(
+    partition: &mut AcquiredPartition,
+    answer: AcknowledgeType,
+    limits: &mut ReadLimits,
+    printer: &mut RecordPrinter,
+) -> Result<BTreeMap<(i32, i64), (i64, AcknowledgeType)>, CommandError> {
+    let mut answers = Vec::new();
+    while limits.remaining() > 0
+        && let Some(item) = partition.next()
+    {
+        match item.map_err(CommandError::failed)? {
+            AcquiredItem::Record(record, _) => {
+                printer.print(&partition.name, &record).await?;
+                limits.printed += 1;
+                answers.push((record.offset.0..=record.offset.0, answer));
+            }
+            AcquiredItem::Oversized(record) => return Err(CommandError::failed(record)),
+            AcquiredItem::Gap(offsets) => answers.push((offsets, AcknowledgeType::Gap)),
+        }
+    }
+    printer.output.flush()?;
+    answers.extend(partition.unread().map(|it| (it, AcknowledgeType::Release)));
+    let number = partition.name.partition;
+    let answers = answers.into_iter();
+    Ok(answers
+        .map(|(it, answer)| ((number, *it.start()), (*it.end(), answer)))
+        .collect())
+}
+
 pub(super) async fn read_in_share_group(
     source: &RecordSource,
     (group, topics): (&str, Vec<String>),
@@ -99,24 +134,17 @@ pub(super) async fn read_in_share_group(
             else {
                 break;
             };
-            let mut count = 0;
-            for (partition, record) in acquired
-                .records()
-                .take(limits.remaining().try_into().unwrap_or(usize::MAX))
-            {
-                printer.print(partition, record).await?;
-                count += 1;
+            for mut partition in acquired.partitions {
+                let answers = print_acquired(&mut partition, answer, limits, printer).await?;
+                consumer
+                    .acknowledge_ranges((acquired.leader, partition.topic_id), &answers)
+                    .await
+                    .map_err(|error| {
+                        CommandError::Failed(format!(
+                            "{error}; the last records that were printed may be delivered again"
+                        ))
+                    })?;
             }
-            printer.output.flush()?;
-            limits.printed += count as u64;
-            consumer
-                .acknowledge(&acquired, answer, count)
-                .await
-                .map_err(|error| {
-                    CommandError::Failed(format!(
-                        "{error}; the last records that were printed may be delivered again"
-                    ))
-                })?;
         }
         Ok(())
     };

@@ -31,10 +31,11 @@ pub(super) fn print(
     }
     let mut position = reader.position;
     while let Some(scanned) = reader.next_batch()? {
-        let mut records = Vec::new();
-        if let Some(decoder) = decoder {
-            let decoder = decoder.of(&scanned.partition.to_string());
-            for record in scanned.records().map_err(|error| reader.damaged(error))? {
+        let decoder = decoder.map(|it| it.of(&scanned.partition.to_string()));
+        let records = decoder.map(|decoder| {
+            let (name, reader) = (&name, &reader);
+            scanned.records().map(move |record| {
+                let record = record.map_err(|error| reader.damaged(error.to_string()))?;
                 let decoded = decoder.map(|decoder| decoder.decode(&record)).transpose();
                 let undecodable = |error| {
                     CommandError::failed(format!(
@@ -42,9 +43,9 @@ pub(super) fn print(
                         record.offset
                     ))
                 };
-                records.push((decoded.map_err(undecodable)?, record));
-            }
-        }
+                Ok::<_, CommandError>((decoded.map_err(undecodable)?, record))
+            })
+        });
         let found = FoundFrame {
             position,
             crc: scanned.batch.verify_crc(),
@@ -56,11 +57,10 @@ pub(super) fn print(
             object["file"] = json!(name);
             object["topic"] = json!(*scanned.partition.topic);
             object["partition"] = json!(scanned.partition.partition);
-            if decoder.is_some() {
-                object["data"] = records
-                    .iter()
-                    .map(|(decoded, record)| frames::record_json(record, decoded.clone()))
-                    .collect();
+            if let Some(records) = records {
+                let values = records
+                    .map(|it| it.map(|(decoded, record)| frames::record_json(&record, decoded)));
+                object["data"] = values.collect::<Result<_, _>>()?;
             }
             output.json(&object)?;
         } else {
@@ -69,9 +69,10 @@ pub(super) fn print(
                 escaped(&scanned.partition.to_string()),
                 frames::line(&found).trim_start()
             ))?;
-            records.iter().try_for_each(|(decoded, record)| {
-                output.line(&frames::record_line(record, decoded.as_ref()))
-            })?;
+            for record in records.into_iter().flatten() {
+                let (decoded, record) = record?;
+                output.line(&frames::record_line(&record, decoded.as_ref()))?;
+            }
         }
     }
     Ok(())

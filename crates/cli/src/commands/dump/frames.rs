@@ -1,6 +1,6 @@
 //! Batches and raft-only frames, as lines and as JSON.
 
-use ottla_protocol::records::{Batch, Record};
+use ottla_protocol::records::{Batch, CompressionError, RECORD_BYTES_ANY, Record};
 use ottla_storage::inspect::FoundFrame;
 use ottla_storage::{Frame, RaftOnly, RemoteEdit};
 use serde_json::{Map, Value, json};
@@ -134,16 +134,16 @@ fn codec(found: &FoundFrame) -> String {
 }
 
 /// The records of a frame. Raft-only frames have none.
-pub(super) fn records(frame: &Frame, limit_bytes: usize) -> Result<Vec<Record>, String> {
-    if frame.is_raft_only() {
-        return Ok(Vec::new());
-    }
-    let batch = Batch::from(frame.clone());
-    let records = batch
-        .records(limit_bytes)
-        .map_err(|error| error.to_string())?;
-    let all = records.collect::<Result<Vec<Record>, _>>();
-    all.map_err(|error| error.to_string())
+pub(super) fn records(
+    frame: &Frame,
+) -> impl Iterator<Item = Result<Record, CompressionError>> + use<> {
+    let opened =
+        (!frame.is_raft_only()).then(|| Batch::from(frame.clone()).records(RECORD_BYTES_ANY));
+    let (records, error) = match opened.transpose() {
+        Ok(records) => (records, None),
+        Err(error) => (None, Some(Err(error))),
+    };
+    records.into_iter().flatten().chain(error)
 }
 
 pub(super) fn record_line(record: &Record, decoded: Option<&Value>) -> String {
@@ -219,7 +219,7 @@ mod tests {
             assert!(text.starts_with("  @10 "), "{text}");
             assert!(text.contains(name) && text.ends_with("crc ok"), "{text}");
             assert_eq!(to_json(&found)["raft_only"], name);
-            assert_eq!(records(&found.frame, 1), Ok(Vec::new()));
+            assert_eq!(records(&found.frame).count(), 0);
         }
     }
 }

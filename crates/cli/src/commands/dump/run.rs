@@ -18,9 +18,6 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::progress::TransferProgress;
 
-/// The largest decompressed size of one batch.
-const DECOMPRESSED_BYTES_MAX: usize = 512 * 1024 * 1024;
-
 /// Print the contents of log files (batches, Raft entries, records, indexes), a backup or an object store
 ///
 /// This command writes nothing and contacts no broker, so it is safe to use while a broker is running. If a
@@ -202,21 +199,19 @@ impl DumpSession<'_> {
             let header = &found.frame.header;
             let decoder =
                 decoder.filter(|_| !(header.attributes.is_control() && header.has_producer()));
-            let records = match frames::records(&found.frame, DECOMPRESSED_BYTES_MAX) {
-                Ok(records) => records,
-                Err(error) => {
-                    self.report_corrupt(
-                        name,
-                        &format!(
-                            "cannot read the records at position {}: {error}",
-                            found.position
-                        ),
-                    );
-                    Vec::new()
-                }
-            };
             let mut values = Vec::new();
-            for record in &records {
+            for record in frames::records(&found.frame) {
+                let record = match &record {
+                    Ok(record) => record,
+                    Err(error) => {
+                        let position = found.position;
+                        self.report_corrupt(
+                            name,
+                            &format!("cannot read the records at position {position}: {error}"),
+                        );
+                        break;
+                    }
+                };
                 let decoded = decoder.map(|decoder| decoder.decode(record)).transpose();
                 let decoded = decoded.unwrap_or_else(|error| {
                     self.report_corrupt(

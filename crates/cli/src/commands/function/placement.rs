@@ -115,13 +115,11 @@ async fn newest_keys(
     let mut countdown = Countdown::start("reading the newest keys", total);
     let mut keys = BTreeMap::new();
     scan::scan(client, ranges, &mut countdown, |batch| {
-        let records = batch.records().map_err(CommandError::failed)?;
         let partition = batch.partition.partition as usize;
-        keys.extend(
-            records
-                .iter()
-                .filter_map(|it| Some((it.key.as_ref()?.to_vec(), partition))),
-        );
+        for record in batch.records() {
+            let key = record.map_err(CommandError::failed)?.key;
+            keys.extend(key.map(|it| (it.to_vec(), partition)));
+        }
         Ok(())
     })
     .await?;

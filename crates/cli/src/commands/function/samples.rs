@@ -35,7 +35,8 @@ pub(in crate::commands) async fn last_records(
     let size = ottla_job_rules::function::frames::record_bytes;
     let mut countdown = Countdown::start("reading", ranges.values().map(scan::span).sum());
     let reading = scan::scan(client, ranges, &mut countdown, |batch| {
-        for record in batch.records().map_err(CommandError::Failed)? {
+        for record in batch.records() {
+            let record = record.map_err(CommandError::failed)?;
             bytes += size(&record);
             kept.insert(
                 (record.timestamp, batch.partition.partition, record.offset),

@@ -73,7 +73,7 @@ async fn age(
             batch,
         };
         if !header.attributes.is_control()
-            && let Some(record) = scanned.records().ok()?.first()
+            && let Some(record) = scanned.records().next().transpose().ok()?
         {
             let age_ms = SystemClock::default()
                 .now_ms()

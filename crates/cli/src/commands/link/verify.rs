@@ -1,16 +1,15 @@
 //! `ottla link verify`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::limits::RESPONSE_BYTES_MAX;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, IsolationLevel, TopicPartition};
 use ottla_links::operator::ChangeOptions;
 use ottla_protocol::Offset;
-use ottla_protocol::records::{Batch, Record};
+use ottla_protocol::records::{Batch, CompressionError, RECORD_BYTES_ANY, Record};
 use serde_json::json;
 
 use super::handle::{LinkArgs, SourceArgs, failed_with};
@@ -230,7 +229,7 @@ impl Comparison {
             });
             let count = |it: &Option<Batch>| match it {
                 Some(it) if it.header.attributes.is_control() => Ok(0),
-                Some(it) if offset < start => records_from(it, start).map(|it| it.len() as u64),
+                Some(it) if offset < start => count_from(it, start),
                 Some(it) => Ok(it.header.record_count as u64),
                 None => Ok(0),
             };
@@ -259,21 +258,38 @@ impl Comparison {
 }
 
 /// The first batch of a partition can also have records that are deleted.
-fn records_from(batch: &Batch, start: Offset) -> Result<BTreeMap<Offset, Record>, CommandError> {
-    let all = batch
-        .records(RESPONSE_BYTES_MAX)
-        .map_err(CommandError::failed)?;
-    let all: Result<BTreeMap<_, _>, _> = all.map(|it| it.map(|it| (it.offset, it))).collect();
-    Ok(all.map_err(CommandError::failed)?.split_off(&start))
+fn count_from(batch: &Batch, start: Offset) -> Result<u64, CommandError> {
+    let mut count = 0;
+    let counted = batch.visit_keys(|record| {
+        count += u64::from(record.offset >= start);
+        std::ops::ControlFlow::<()>::Continue(())
+    });
+    counted.map(|_| count).map_err(CommandError::failed)
 }
 
-/// How many offsets both batches have; `None` if the records at one of them differ.
+/// How many offsets from `start` on both batches have; `None` if the records at one of them differ.
 fn common_records(one: &Batch, other: &Batch, start: Offset) -> Result<Option<u64>, CommandError> {
-    let (one, other) = (records_from(one, start)?, records_from(other, start)?);
-    let mut common = one
-        .iter()
-        .filter_map(|(offset, it)| Some((it, other.get(offset)?)));
-    Ok(common.try_fold(0, |count, (one, other)| (one == other).then_some(count + 1)))
+    let compare = || {
+        let (mut one, mut other) = (
+            one.records(RECORD_BYTES_ANY)?,
+            other.records(RECORD_BYTES_ANY)?,
+        );
+        one.skip_to(start);
+        let (mut count, mut theirs) = (0, None::<Record>);
+        for ours in one {
+            let ours = ours?;
+            if theirs.as_ref().is_none_or(|it| it.offset < ours.offset) {
+                other.skip_to(ours.offset);
+                theirs = other.next().transpose()?;
+            }
+            match theirs.as_ref().filter(|it| it.offset == ours.offset) {
+                Some(theirs) if *theirs != ours => return Ok(None),
+                found => count += u64::from(found.is_some()),
+            }
+        }
+        Ok::<_, CompressionError>(Some(count))
+    };
+    compare().map_err(CommandError::failed)
 }
 
 impl BatchReader<'_> {

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt};
-use ottla_client::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::records::Batch;
 use ottla_protocol::records::copied::fill_hole;
 use ottla_protocol::records::restored::{BATCHES_MAX, for_restore};
+use ottla_protocol::records::{Batch, RECORD_BYTES_ANY};
 use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::{Instant, sleep};
 
@@ -97,13 +96,10 @@ impl PendingBatches {
             .into());
         } else if header.base_offset < from {
             // The old cluster had deleted the first records of this batch.
-            let records = batch.raw_records(DECOMPRESSED_BYTES_MAX)?;
-            let mut kept = records.iter().collect::<Result<Vec<_>, _>>()?;
-            kept.retain(|it| records.offset_of(it) >= from);
-            if kept.is_empty() {
+            batch = batch.retain(RECORD_BYTES_ANY, None, |_, it| it.offset >= from)?;
+            if batch.header.record_count == 0 {
                 return Ok(());
             }
-            batch = records.build_batch(&kept, None)?;
         }
         fill_hole(&mut self.end, header.base_offset, &mut self.batches)?;
         self.batches.push(batch);

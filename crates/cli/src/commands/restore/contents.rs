@@ -112,7 +112,12 @@ impl BackupContents {
     }
 
     /// Takes the next records of a partition.
-    pub(super) fn add(&mut self, name: &TopicPartition, batch: &BatchHeader, records: &[Record]) {
+    pub(super) fn add<E>(
+        &mut self,
+        name: &TopicPartition,
+        batch: &BatchHeader,
+        records: impl Iterator<Item = Result<Record, E>>,
+    ) -> Result<(), E> {
         let compression = batch.attributes.compression().unwrap_or(Compression::None);
         let batch_bytes = batch.size_bytes();
         let topic = self
@@ -120,37 +125,17 @@ impl BackupContents {
             .entry(name.topic.clone())
             .or_insert(TopicContents::new(compression));
         let partition = self.partitions.entry(name.clone()).or_default();
-        if self.keeps_offsets {
-            // The manifest of an older backup has no offsets.
-            if partition.end == 0 {
-                partition.start = records
-                    .first()
-                    .map_or(batch.next_offset(), |it| it.offset)
-                    .0
-                    .max(0);
-            }
-            partition.end = partition
-                .end
-                .max(partition.start)
-                .max(batch.next_offset().0);
-            topic.record_bytes_max = topic.record_bytes_max.max(batch_bytes);
-        } else {
-            partition.end += records.len() as i64;
-        }
-        // Another codec may not compress the records at all.
-        let bytes: usize = if self.keeps_offsets || compression == topic.compression {
-            batch_bytes
-        } else {
-            records
-                .iter()
-                .map(|it| size_bytes(it) + RECORD_OVERHEAD_BYTES)
-                .sum()
-        };
-        partition.bytes += bytes as i64;
-        topic.partition_bytes_max = topic.partition_bytes_max.max(partition.bytes);
-        let timestamps = records.iter().map(|it| it.timestamp).filter(|it| *it >= 0);
-        topic.oldest_ms = timestamps.chain(topic.oldest_ms).min();
+        let (mut first, mut count, mut plain_bytes) = (None, 0, 0);
         for record in records {
+            let record = &record?;
+            first.get_or_insert(record.offset);
+            (count, plain_bytes) = (
+                count + 1,
+                plain_bytes + size_bytes(record) + RECORD_OVERHEAD_BYTES,
+            );
+            if record.timestamp >= 0 {
+                topic.oldest_ms = topic.oldest_ms.into_iter().chain([record.timestamp]).min();
+            }
             for field in [record.key.as_deref(), record.value.as_deref()] {
                 if let Some(&[0, a, b, c, d, ..]) = field {
                     self.schema_ids
@@ -173,6 +158,28 @@ impl BackupContents {
                 .filter(|it| !self.keeps_offsets && str::from_utf8(&it.key).is_err());
             self.header_names_not_utf8 += odd.count() as u64;
         }
+        if self.keeps_offsets {
+            // The manifest of an older backup has no offsets.
+            if partition.end == 0 {
+                partition.start = first.unwrap_or(batch.next_offset()).0.max(0);
+            }
+            partition.end = partition
+                .end
+                .max(partition.start)
+                .max(batch.next_offset().0);
+            topic.record_bytes_max = topic.record_bytes_max.max(batch_bytes);
+        } else {
+            partition.end += count;
+        }
+        // Another codec may not compress the records at all.
+        let is_compressed_alike = self.keeps_offsets || compression == topic.compression;
+        partition.bytes += if is_compressed_alike {
+            batch_bytes
+        } else {
+            plain_bytes
+        } as i64;
+        topic.partition_bytes_max = topic.partition_bytes_max.max(partition.bytes);
+        Ok(())
     }
 
     pub(super) fn records_of(&self, partition: &TopicPartition) -> i64 {
@@ -274,11 +281,8 @@ mod tests {
             builder.push(0, None, None, &[]);
             let mut header = builder.build().unwrap().header;
             header.base_offset = Offset(batch.last().copied().unwrap_or(0));
-            contents.add(
-                &partition,
-                &header,
-                &batch.iter().map(record).collect::<Vec<_>>(),
-            );
+            let records = batch.iter().map(record).map(Ok::<_, ()>);
+            contents.add(&partition, &header, records).unwrap();
         }
         contents.translate(&mut manifest);
         let offsets = manifest.groups[0].offsets.iter().map(|it| it.offset);

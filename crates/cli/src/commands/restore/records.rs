@@ -50,7 +50,8 @@ pub(super) async fn produce(
             loader.get_or_insert_with(|| TopicLoader::new(client, partition.topic.clone(), topic));
         let count = counts.entry(partition.clone()).or_default();
         let before = (*count).max(done);
-        for record in scanned.records().map_err(|error| reader.damaged(error))? {
+        for record in scanned.records() {
+            let record = record.map_err(|error| reader.damaged(error.to_string()))?;
             if *count >= done {
                 loader.send(partition.partition, *count, &record).await?;
             }

@@ -44,8 +44,9 @@ impl RestoreSource<'_> {
         let mut countdown = Countdown::start("checking the file", file.len());
         while let Some(scanned) = reader.next_batch()? {
             if wanted.contains(&*scanned.partition.topic) {
-                let records = scanned.records().map_err(|error| reader.damaged(error))?;
-                contents.add(&scanned.partition, &scanned.batch.header, &records);
+                let added =
+                    contents.add(&scanned.partition, &scanned.batch.header, scanned.records());
+                added.map_err(|error| reader.damaged(error.to_string()))?;
             }
             countdown.set(reader.position);
         }

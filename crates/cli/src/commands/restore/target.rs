@@ -176,7 +176,8 @@ fn count_written(
             .entry(scanned.partition.clone())
             .or_default();
         let (mut newest, mut is_past) = (None, false);
-        for mut record in scanned.records().map_err(|error| reader.damaged(error))? {
+        for record in scanned.records() {
+            let mut record = record.map_err(|error| reader.damaged(error.to_string()))?;
             if !contents.keeps_offsets {
                 record.offset = Offset(*count);
             }
@@ -202,7 +203,11 @@ async fn last_records(
 ) -> Result<BTreeMap<TopicPartition, Record>, CommandError> {
     let mut last = BTreeMap::new();
     let visit = |scanned: ScannedBatch| {
-        let record = scanned.records().map_err(CommandError::Failed)?.pop();
+        let record = scanned
+            .records()
+            .last()
+            .transpose()
+            .map_err(CommandError::failed)?;
         last.extend(record.map(|record| (scanned.partition, record)));
         Ok(())
     };

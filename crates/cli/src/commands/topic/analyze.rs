@@ -81,9 +81,8 @@ impl AnalyzeTopicArgs {
             // The sizes of a batch are those of all its records.
             let from = scanned.batch.header.base_offset;
             let whole = ScannedBatch { from, ..scanned };
-            let records = whole.records().map_err(CommandError::Failed)?;
-            statistics.add(whole.partition.partition, &whole.batch, &records);
-            Ok(())
+            let added = statistics.add(whole.partition.partition, &whole.batch, whole.records());
+            added.map_err(CommandError::failed)
         };
         scan::scan(&client, ranges, &mut countdown, visit).await?;
         drop(countdown);

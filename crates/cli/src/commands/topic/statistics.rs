@@ -80,10 +80,16 @@ impl RecordStatistics {
     }
 
     /// Takes a batch with all its records.
-    pub(super) fn add(&mut self, partition: i32, batch: &Batch, records: &[Record]) {
+    pub(super) fn add<E>(
+        &mut self,
+        partition: i32,
+        batch: &Batch,
+        records: impl Iterator<Item = Result<Record, E>>,
+    ) -> Result<(), E> {
         let mut rebuilt = BatchBuilder::new(Compression::Zstd);
         for record in records {
-            self.add_record(partition, record);
+            let record = record?;
+            self.add_record(partition, &record);
             let headers: Vec<_> = record
                 .headers
                 .iter()
@@ -121,6 +127,7 @@ impl RecordStatistics {
             self.tried_stored_bytes += stored;
             self.tried_zstd_bytes += compressed.size_bytes() as u64;
         }
+        Ok(())
     }
 
     fn add_record(&mut self, partition: i32, record: &Record) {
@@ -227,13 +234,10 @@ mod tests {
             );
         }
         let batch = builder.build().unwrap();
-        let records: Vec<Record> = batch
-            .records(usize::MAX)
-            .unwrap()
-            .map(Result::unwrap)
-            .collect();
         let mut statistics = RecordStatistics::new();
-        statistics.add(7, &batch, &records);
+        statistics
+            .add(7, &batch, batch.records(usize::MAX).unwrap())
+            .unwrap();
         statistics.finish()
     }
 

@@ -10,7 +10,6 @@ use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
 use crate::console::messages::produce::send;
 use crate::console::messages::query::{RECORD, readable_topic, record_position};
-use crate::console::messages::search::DECOMPRESSED_BYTES_MAX;
 use crate::console::pages::topic::visible_topic;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
@@ -32,14 +31,20 @@ impl ResendRecordAction {
         visible_topic(visit, &self.target)?;
         let (admin, offset) = (visit.client().admin(), self.offset);
         let batches = admin.read_one_batch(&self.source, offset).await?.batches;
+        let readers = visit.broker().fetches.readers.clone();
         let find = move || {
             let batch = batches
                 .first()
                 .filter(|it| !it.header.attributes.is_control())?;
-            let mut records = batch.records(DECOMPRESSED_BYTES_MAX).ok()?.flatten();
-            records.find(|it| it.offset == offset)
+            readers
+                .records(batch, offset)
+                .and_then(|mut it| it.next().transpose())
+                .transpose()
         };
-        let found = visit.broker().schemas.run(find).await.flatten();
+        let found = visit.broker().schemas.run(find).await.flatten().transpose();
+        let found =
+            found.map_err(|it| PageError::invalid(format!("The record cannot be read: {it}.")))?;
+        let found = found.filter(|it| it.offset == offset);
         found.ok_or_else(|| PageError::invalid("There is no record at this offset."))
     }
 }

@@ -20,7 +20,6 @@ use crate::console::visit::{FormFields, PageRequest};
 use crate::console::widgets::options;
 
 const LIMITS: DeadLetterLimits = DeadLetterLimits {
-    decompressed_bytes_max: 16 << 20,
     // About 5 MiB.
     blocks_max: 100_000,
     readers_max: 2,

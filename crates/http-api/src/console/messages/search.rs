@@ -13,7 +13,7 @@ use ottla_client::admin::TransactionOutcome;
 use ottla_client::text::quantities::format_bytes;
 use ottla_client::text::timestamps::format_timestamp_ms;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::records::Batch;
+use ottla_protocol::records::{Batch, CompressionError, Record};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_record_formats::envelope::write_decoded;
 use ottla_record_formats::filter::RecordColumns;
@@ -31,9 +31,8 @@ use crate::routes::Admission;
 const PAGE_RECORDS: usize = 100;
 /// Partitions that are read at once.
 const STEPS_AT_ONCE: usize = 16;
-/// What one step unpacks, unless a single batch is larger.
+/// A step ends with the record that reaches this size.
 const STEP_BYTES_MAX: usize = 4 << 20;
-pub(in crate::console) const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 /// Of the values that were found and wait for their turn. With many partitions, less is shown of each.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -73,6 +72,8 @@ pub(super) struct SearchOutcome {
 pub(super) struct ReadAmount {
     records: usize,
     bytes: usize,
+    /// The most that was decompressed only to reach a record in the middle of a batch.
+    skipped_bytes: usize,
 }
 
 /// How much a partition contributes before its records have been shown.
@@ -106,7 +107,7 @@ struct SiftedRecords {
     read: ReadAmount,
     /// The size of what was found for a file.
     found_bytes: usize,
-    /// A batch could not be read. A page shows that in the batch's place.
+    /// A batch or a record could not be read. A page shows that in its place.
     problem: Option<String>,
 }
 
@@ -114,6 +115,12 @@ impl ReadAmount {
     fn add(&mut self, other: ReadAmount) {
         self.records += other.records;
         self.bytes += other.bytes;
+        self.skipped_bytes = self.skipped_bytes.max(other.skipped_bytes);
+    }
+
+    /// Each step backwards decompresses its batch from the start. If it reads as much as it skips, a batch takes few steps.
+    fn backward_bytes_max(self) -> usize {
+        STEP_BYTES_MAX.max(self.skipped_bytes)
     }
 
     pub(super) fn text(self) -> String {
@@ -126,6 +133,16 @@ impl ReadAmount {
 }
 
 impl SiftedRecords {
+    fn add_problem(&mut self, offset: Offset, timestamp: i64, message: String) {
+        let text = problem(&message).into_string();
+        self.found.push_back(FoundRecord {
+            offset,
+            timestamp,
+            text,
+        });
+        self.problem = Some(message);
+    }
+
     fn is_full(&self, quota: StepQuota) -> bool {
         self.found.len() >= quota.records || self.found_bytes > STEP_BYTES_MAX
     }
@@ -282,7 +299,7 @@ impl RecordSearch {
         let low = start.max(Offset(end.0.saturating_sub(partition.window)));
         let (mut next, mut found, mut read) = (low, VecDeque::new(), ReadAmount::default());
         while next < end {
-            if read.bytes > STEP_BYTES_MAX {
+            if read.bytes > read.backward_bytes_max() {
                 // The window has grown over small records, or over a gap.
                 partition.window = (partition.window / 8).max(1);
                 return Ok(read);
@@ -297,7 +314,7 @@ impl RecordSearch {
             Some(oldest) if found.len() == quota.records => oldest.offset,
             _ => low,
         };
-        if found.len() < quota.records && read.bytes < STEP_BYTES_MAX / 4 {
+        if found.len() < quota.records && read.bytes < read.backward_bytes_max() / 4 {
             partition.window = partition.window.saturating_mul(3);
         }
         partition.found = found;
@@ -377,12 +394,7 @@ impl RecordSearch {
                 let message = format!(
                     "The batch at offset {offset} of partition {number} cannot be shown: {why}"
                 );
-                sifted.found.push_back(FoundRecord {
-                    offset,
-                    timestamp: batch.header.max_timestamp,
-                    text: problem(&message).into_string(),
-                });
-                sifted.problem = Some(message);
+                sifted.add_problem(offset, batch.header.max_timestamp, message);
             }
             if sifted.read.bytes > STEP_BYTES_MAX || !self.is_backward && sifted.is_full(quota) {
                 break;
@@ -398,8 +410,7 @@ impl RecordSearch {
         range: &Range<Offset>,
         quota: StepQuota,
         sifted: &mut SiftedRecords,
-    ) -> Result<(), Box<dyn std::error::Error>> {
-        let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |it| it.len());
+    ) -> Result<(), CompressionError> {
         let before = sifted.read.bytes;
         sifted.read.bytes += batch.size_bytes();
         let is_hidden = self.isolation == IsolationLevel::ReadCommitted
@@ -410,42 +421,64 @@ impl RecordSearch {
         if is_hidden || batch.header.attributes.is_control() {
             return Ok(());
         }
-        let mut decompressed_bytes = 0;
-        for record in batch.records(DECOMPRESSED_BYTES_MAX)? {
-            let record = record?;
-            decompressed_bytes += length(&record.key) + length(&record.value);
-            sifted.read.bytes = sifted.read.bytes.max(before + decompressed_bytes);
-            if !range.contains(&record.offset) {
-                continue;
-            }
+        let (readers, mut decompressed_bytes) = (&self.client.config().readers, 0);
+        let mut records = readers.records(batch, range.start)?;
+        while let Some(read) = records.next() {
+            sifted.read.skipped_bytes = sifted.read.skipped_bytes.max(records.skipped_bytes());
+            let offset = match read {
+                Ok(record) if record.offset < range.end => {
+                    let parts = record.key.iter().chain(&record.value);
+                    decompressed_bytes += parts.map(|it| it.len()).sum::<usize>();
+                    self.sift_record((number, &record), outcome, quota, sifted);
+                    record.offset
+                }
+                Err(CompressionError::Oversized(it)) if it.head.offset < range.end => {
+                    decompressed_bytes += it.size_bytes;
+                    let message = format!("A record of partition {number} cannot be shown: {it}");
+                    sifted.add_problem(it.head.offset, it.head.timestamp, message);
+                    it.head.offset
+                }
+                Ok(_) | Err(CompressionError::Oversized(_)) => break,
+                Err(error) => return Err(error),
+            };
             sifted.read.records += 1;
-            let decoded = DecodedRecord::new(
-                (&self.topic, number),
-                &record,
-                self.formats,
-                &self.admission,
-            );
-            if !self.filter.matches(&decoded) {
-                continue;
-            }
-            let text = self.text_of(decoded, outcome, quota.shown_bytes);
-            if !matches!(self.output, SearchOutput::Page { .. }) {
-                // A file gets whole records, which can be much larger than their bytes.
-                sifted.found_bytes += text.len();
-            }
-            sifted.found.push_back(FoundRecord {
-                offset: record.offset,
-                timestamp: record.timestamp,
-                text,
-            });
+            sifted.read.bytes = sifted.read.bytes.max(before + decompressed_bytes);
             if self.is_backward && sifted.found.len() > quota.records {
                 sifted.found.pop_front();
-            } else if !self.is_backward && sifted.is_full(quota) {
-                sifted.next = Offset(record.offset.0 + 1);
+            }
+            if before + decompressed_bytes > STEP_BYTES_MAX
+                || !self.is_backward && sifted.is_full(quota)
+            {
+                sifted.next = offset.saturating_add(1);
+                records.pause(sifted.next, []);
                 break;
             }
         }
         Ok(())
+    }
+
+    fn sift_record(
+        &self,
+        (number, record): (i32, &Record),
+        outcome: TransactionOutcome,
+        quota: StepQuota,
+        sifted: &mut SiftedRecords,
+    ) {
+        let decoded =
+            DecodedRecord::new((&self.topic, number), record, self.formats, &self.admission);
+        if !self.filter.matches(&decoded) {
+            return;
+        }
+        let text = self.text_of(decoded, outcome, quota.shown_bytes);
+        if !matches!(self.output, SearchOutput::Page { .. }) {
+            // A file gets whole records, which can be much larger than their bytes.
+            sifted.found_bytes += text.len();
+        }
+        sifted.found.push_back(FoundRecord {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            text,
+        });
     }
 
     fn text_of<'a>(

@@ -35,7 +35,7 @@ fn clean(harness: &ClusterHarness, id: i32) -> tokio::task::JoinHandle<()> {
         bytes_per_second: f64::MAX,
         memory_bytes: 1 << 20,
         load_factor: 0.9,
-        batch_bytes_max: 1 << 20,
+        record_bytes_max: 1 << 20,
     };
     let node = &harness.nodes[&id];
     let partitions: Vec<Partition> = node.partitions.values().cloned().collect();

@@ -151,7 +151,7 @@ impl ReaderClient {
                     return;
                 }
             }
-            ConsumerError::Corrupt { .. } => {}
+            ConsumerError::Corrupt { .. } | ConsumerError::Oversized { .. } => {}
             ConsumerError::Lookup { .. }
             | ConsumerError::Rejected { .. }
             | ConsumerError::Finished => {

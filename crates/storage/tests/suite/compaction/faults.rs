@@ -140,7 +140,7 @@ fn started_pass(run: &mut CompactionRun) -> CleaningPass {
         now_ms: NOW,
         memory_bytes: 1 << 20,
         load_factor: 0.5,
-        batch_bytes_max: 1 << 20,
+        record_bytes_max: 1 << 20,
         deletable_below: Offset(0),
     };
     let mut pass = log.start_cleaning(need, options).unwrap();

@@ -26,6 +26,7 @@ fn query(key: &[u8], is_history: bool) -> KeyQuery {
         from: Offset::ZERO,
         is_history,
         records_max: 3,
+        record_bytes_max: 1 << 20,
     }
 }
 
@@ -76,7 +77,13 @@ fn compare_with_scan(log: &Log) {
         ));
         std::ops::ControlFlow::Continue(())
     };
-    log.visit_committed(start, stable_end(log), visit).unwrap();
+    log.visit_committed(
+        start,
+        stable_end(log),
+        ottla_protocol::records::RecordParts::Whole,
+        visit,
+    )
+    .unwrap();
     if start == Offset::ZERO {
         assert_eq!(scanned, Vec::from_iter(visible(log)));
     }

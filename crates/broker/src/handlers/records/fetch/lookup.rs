@@ -150,6 +150,7 @@ impl Lookup {
             from: self.from,
             is_history: self.request.kind == LookupKind::History,
             records_max: self.request.records_max.clamp(1, PAGE_RECORDS_MAX) as usize,
+            record_bytes_max: self.broker.fetches.readers.record_bytes_max(),
         };
         let answer = match self.wait_until_stable(partition).await {
             Ok(()) => self.broker.look_up_key(partition, epoch, &query).await,

@@ -4,7 +4,6 @@ use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use ottla_client::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_dead_letters::{
     CAUSES, DeadLetterLimits, DeadLetterQueue, LetterError, LetterNotice, LetterPlace,
     LetterSelection, parse_place,
@@ -17,7 +16,6 @@ use crate::failure::CommandError;
 use crate::times::{TimeArg, parse_time};
 
 const LIMITS: DeadLetterLimits = DeadLetterLimits {
-    decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
     // About 200 MiB.
     blocks_max: 4_000_000,
     readers_max: 16,
