@@ -4,7 +4,11 @@ use std::io::{self, IsTerminal};
 
 use clap::ValueEnum;
 use ottla_broker_state::loggers::{Loggers, OPENRAFT_LEVELS};
+use ottla_client::text::escape::escaped;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::FormatFields;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::reload::Handle;
 
@@ -37,6 +41,7 @@ pub(crate) fn start(format: LogFormat, level: &str, writer: BoxMakeWriter) -> Lo
     match format {
         LogFormat::Text => {
             let builder = builder
+                .fmt_fields(EscapedFields)
                 .with_ansi(io::stderr().is_terminal())
                 .with_env_filter(EnvFilter::new(&filter))
                 .with_filter_reloading();
@@ -53,6 +58,17 @@ pub(crate) fn start(format: LogFormat, level: &str, writer: BoxMakeWriter) -> Lo
             let _ = builder.try_init();
             Loggers::new(&filter, filter_reloader)
         }
+    }
+}
+
+/// Keeps an entry on one line, whatever names clients have chosen.
+struct EscapedFields;
+
+impl FormatFields<'_> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, mut to: Writer<'_>, fields: R) -> std::fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        to.write_str(&escaped(&text))
     }
 }
 
@@ -83,6 +99,22 @@ mod tests {
             assert!(enabled!(target: "ottla_broker_state::shard::task", Level::DEBUG));
             assert!(!enabled!(target: "ottla_storage", Level::DEBUG));
         });
+    }
+
+    #[test]
+    fn a_line_break_in_a_name_does_not_begin_an_entry() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let builder = tracing_subscriber::fmt()
+            .fmt_fields(EscapedFields)
+            .with_ansi(false);
+        let subscriber = builder.with_writer(file.reopen().unwrap()).finish();
+        let id = "a\nERROR b";
+        tracing::subscriber::with_default(subscriber, || tracing::warn!(%id, "Lost {id}"));
+        let text = std::fs::read_to_string(file).unwrap();
+        assert!(
+            text.ends_with("Lost a\\u{a}ERROR b id=a\\u{a}ERROR b\n"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use ottla_client::admin::ConfigResource;
 use ottla_client::cluster::TopicMetadata;
+use ottla_client::text::escape::shell_word;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::jobs::{
@@ -259,7 +260,7 @@ async fn topic_of(client: &Client, group: &str) -> Result<String, LetterError> {
         let found = client.admin().waiting_topic(source).await?;
         (
             found.and_then(|it| it.dead_letter_topic().map(str::to_owned)),
-            format!("topic {source} --set {FORWARD_DEAD_TO}"),
+            format!("topic {} --set {FORWARD_DEAD_TO}", shell_word(source)),
         )
     } else {
         let configs = client
@@ -271,7 +272,7 @@ async fn topic_of(client: &Client, group: &str) -> Result<String, LetterError> {
                 .into_iter()
                 .find(|it| it.name == TOPIC_CONFIG)
                 .and_then(|it| it.value),
-            format!("group {group} --set {TOPIC_CONFIG}"),
+            format!("group {} --set {TOPIC_CONFIG}", shell_word(group)),
         )
     };
     topic.filter(|it| !it.is_empty()).ok_or_else(|| {

@@ -1,8 +1,6 @@
 //! A command to paste into a shell. Whatever is in a name, it stays one argument, and all of it can be seen.
 
-use std::fmt::Write;
-
-use ottla_client::text::escape::escaped;
+use ottla_client::text::escape::shell_word;
 
 pub(super) struct ShellCommand {
     /// With the options.
@@ -43,7 +41,7 @@ impl ShellCommand {
         self.has_nul |= value.contains('\0');
         let joint = if value.starts_with('-') { '=' } else { ' ' };
         self.words
-            .push(format!("{option}{joint}{}", quoted(&value)));
+            .push(format!("{option}{joint}{}", shell_word(&value)));
         self
     }
 
@@ -68,7 +66,7 @@ impl ShellCommand {
     /// `None` if a shell would cut an argument, and so name something else.
     pub(super) fn line(&self) -> Option<String> {
         let mut words = self.words.clone();
-        let names = self.names.iter().map(|name| quoted(name));
+        let names = self.names.iter().map(|name| shell_word(name));
         if self.names.iter().any(|name| name.starts_with('-')) {
             words.push("--".to_owned());
             words.extend(names);
@@ -80,26 +78,6 @@ impl ShellCommand {
         }
         (!self.has_nul).then(|| words.join(" "))
     }
-}
-
-fn quoted(word: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.,:/@%+=".contains(&byte);
-    // zsh expands a word that begins with =.
-    if !word.is_empty() && !word.starts_with('=') && word.bytes().all(is_plain) {
-        return word.to_owned();
-    }
-    if escaped(word) == word {
-        return format!("'{}'", word.replace('\'', r"'\''"));
-    }
-    let bytes = word.bytes().fold(String::new(), |mut text, byte| {
-        if is_plain(byte) {
-            text.push(char::from(byte))
-        } else {
-            write!(text, "\\{byte:03o}").expect("a string takes all")
-        }
-        text
-    });
-    format!("$'{bytes}'")
 }
 
 #[cfg(test)]

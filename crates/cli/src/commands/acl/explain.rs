@@ -16,7 +16,7 @@ use super::broker_settings::OpenSettings;
 use super::operations::{check_operation, parse_operation, word};
 use super::text::{self, ANY_HOST, type_word};
 use crate::connect::ConnectArgs;
-use crate::escape::escaped;
+use crate::escape::{escaped, shell_word};
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::principals::parse_principal;
@@ -349,14 +349,4 @@ fn role<'a>(explanation: &Explanation<'a>) -> Option<&'a str> {
     let principal = explanation.decided_by?.principal.as_str();
     let mut roles = explanation.roles.iter();
     roles.any(|role| role == principal).then_some(principal)
-}
-
-/// A word as a shell takes it.
-fn shell_word(text: &str) -> String {
-    let is_plain = |character: char| character.is_alphanumeric() || ":._-=,@/".contains(character);
-    if text.chars().all(is_plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", escaped(text).replace('\'', r"'\''"))
-    }
 }

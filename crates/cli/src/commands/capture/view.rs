@@ -1,5 +1,7 @@
 //! `ottla capture view`.
 
+use std::io::IsTerminal;
+
 use clap::{Args, ValueEnum};
 use ottla_client::Client;
 use ottla_client::admin::{Job, JobDescription};
@@ -99,7 +101,13 @@ impl ViewCaptureArgs {
             .view_name
             .unwrap_or_else(|| format!("{}_current", name.replace(['.', '-'], "_")));
         let mut output = Output::new();
-        output.line(&escaped_lines(&view.sql(dialect, &view_name, &source)))?;
+        let sql = view.sql(dialect, &view_name, &source);
+        // The names of columns can have control characters, which a query needs as they are.
+        output.line(&if std::io::stdout().is_terminal() {
+            escaped_lines(&sql)
+        } else {
+            sql
+        })?;
         Ok(output.finish()?)
     }
 }

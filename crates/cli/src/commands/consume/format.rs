@@ -146,6 +146,12 @@ impl RecordFormat {
                 write_raw((decoded.topic, decoded.partition), decoded.record, out)
             }
             RecordFormat::Json => write_decoded(decoded, out),
+            RecordFormat::Csv if style == PartStyle::DecodedAndEscaped => {
+                let mut row = Vec::new();
+                self.write(decoded, PartStyle::Decoded, &mut row);
+                let row = String::from_utf8_lossy(row.strip_suffix(b"\r\n").unwrap_or(&row));
+                out.extend_from_slice((escaped_lines(&row) + "\r\n").as_bytes());
+            }
             RecordFormat::Csv => {
                 write_csv(decoded, &format_timestamp_ms(decoded.record.timestamp), out)
             }

@@ -54,7 +54,8 @@ impl EntityArgs {
         }
         match self.user.as_ref().and_then(|it| it.strip_prefix("User:")) {
             Some(name) => Err(CommandError::Usage(format!(
-                "omit the User: prefix for quotas, and use --user {name}"
+                "omit the User: prefix for quotas, and use --user {}",
+                crate::escape::shell_word(name)
             ))),
             None => Ok(parts),
         }
