@@ -3,6 +3,7 @@
 mod capture_seams;
 mod captures;
 mod columns;
+mod compressed;
 mod lake;
 mod maintenance;
 
@@ -12,6 +13,7 @@ pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     captures::add(&mut suite);
     columns::add(&mut suite);
+    compressed::add(&mut suite);
     maintenance::add(&mut suite);
     capture_seams::add(&mut suite);
     suite
