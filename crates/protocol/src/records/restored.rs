@@ -92,8 +92,14 @@ mod tests {
     fn batch(base_offset: i64, indexes: &[usize]) -> Batch {
         let mut builder = BatchBuilder::new(Compression::Gzip);
         (0..3).for_each(|_| builder.push(7, None, Some(b"v"), &[]));
-        let keeps = |index, _: &crate::records::RecordView<'_>| indexes.contains(&(index as usize));
-        let mut batch = builder.build().unwrap().retain(1000, None, keeps).unwrap();
+        let mut batch = builder.build().unwrap();
+        // Each record becomes a gzip member of its own.
+        let members = indexes.iter().flat_map(|index| {
+            let alone = batch.retain(1000, None, |it, _| it as usize == *index);
+            alone.unwrap().payload
+        });
+        batch.payload = members.collect();
+        batch.header.record_count = indexes.len() as i32;
         batch.header.base_offset = Offset(base_offset);
         for_restore(batch)
     }

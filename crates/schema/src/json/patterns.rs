@@ -20,6 +20,8 @@ pub(super) fn translated(pattern: &str) -> Result<String, String> {
         jsonschema_regex::is_valid_ecma_regex(pattern)
             && jsonschema_regex::to_rust_regex(pattern).is_ok()
             && !JAVA_CLASSES.iter().any(|it| pattern.contains(it))
+            // The library lets surrogates match nothing.
+            && without_surrogates(pattern) == pattern
     };
     // Java ignores the case of ASCII letters only. Python's serializers, and earlier releases, ignore that of all letters.
     let in_group = pattern.strip_prefix("(?i)").map(|it| format!("(?i:{it})"));
