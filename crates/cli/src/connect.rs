@@ -11,7 +11,7 @@ use clap::builder::{PathBufValueParser, StringValueParser};
 use ottla_client::{Address, Client, ClientConfig, ClientError, ConnectionSecurity};
 use tokio::time::sleep;
 
-use crate::broker_lists::{BrokerList, check_same_cluster};
+use crate::broker_lists::{BrokerList, abbreviated, check_same_cluster};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::profiles::{self, ClusterProfile};
@@ -156,6 +156,48 @@ impl ConnectArgs {
     pub(crate) fn cluster_option(&self) -> Result<Option<String>, CommandError> {
         let (_, lists) = self.resolve(profiles::in_use()?, &mut |_, _| Ok(true))?;
         Ok(lists.into_iter().find(|it| it.is_flag).map(|it| it.source))
+    }
+
+    /// Fails if `schema.registry.url` stands in a file or a profile beside other brokers than those in use.
+    pub(crate) fn check_registry_setting(&self, in_use: &[Address]) -> Result<(), CommandError> {
+        let has_registry =
+            |all: &[ClientProperty]| all.iter().any(|it| it.name == REGISTRY_SETTING);
+        if has_registry(&self.property) {
+            return Ok(());
+        }
+        let read =
+            |path: Option<&PathBuf>| path.map_or(Ok(Vec::new()), |it| properties::read_file(it));
+        let path = self.command_config.as_ref().map(|it| &it.value);
+        let (source, servers) = match (path, read(path)?) {
+            (Some(path), settings) if has_registry(&settings) => (
+                format!("the file {}", path.display()),
+                servers_in(&settings),
+            ),
+            _ => {
+                let profile = profiles::in_use()?.unwrap_or_default();
+                let servers = match profile
+                    .bootstrap_servers
+                    .or(servers_in(&profile.properties))
+                {
+                    None => servers_in(&read(profile.command_config.as_ref())?),
+                    own => own,
+                };
+                ("the profile".to_owned(), servers)
+            }
+        };
+        let list = servers.map(|it| BrokerList::parse(&source, false, &it));
+        match list.transpose()? {
+            Some(list) if !list.addresses.iter().any(|it| in_use.contains(it)) => {
+                Err(CommandError::Usage(format!(
+                    "cannot tell which registry to use, because {} has {REGISTRY_SETTING} for the cluster at {}, but the \
+                     command uses {}: choose the registry with --registry",
+                    list.source,
+                    abbreviated(&list.addresses),
+                    abbreviated(in_use),
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn is_for_kafka_tool(&self) -> bool {

@@ -88,6 +88,9 @@ impl RegistryUrlArg {
                  specify one: unset the variable, or choose the registry with --registry"
             )));
         }
+        if self.registry.is_none() && settings.registry_url.is_some() {
+            connect.check_registry_setting(&settings.bootstrap)?;
+        }
         let first_of_setting = settings
             .registry_url
             .as_deref()
