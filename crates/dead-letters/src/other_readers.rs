@@ -65,6 +65,7 @@ async fn harm(queue: &DeadLetterQueue, topic: &str) -> Result<Option<String>, Cl
     {
         return Ok(Some(repeats(format!("job {}", job.name))));
     }
+    admin.check_coordinators().await?;
     let mut groups = admin.list_groups(&[]).await?;
     groups.retain(|it| it.id != queue.group);
     let others = futures::stream::iter(groups).map(|group| async move {

@@ -17,6 +17,7 @@ mod health;
 mod kafka_quorum;
 mod kafka_tool_names;
 mod messages;
+mod partial_view;
 mod partitions;
 mod perf;
 mod plan;
@@ -37,6 +38,7 @@ pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     addresses::add(&mut suite);
     effects::add(&mut suite);
+    partial_view::add(&mut suite);
     groups::add(&mut suite);
     share_groups::add(&mut suite);
     dead_letters::add(&mut suite);

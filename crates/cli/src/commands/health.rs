@@ -24,7 +24,8 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Check whether a broker is healthy: exit status 0 if it is, 1 if not
 ///
 /// A broker is healthy if it responds to ApiVersions and Metadata requests in time, and its metadata lists at
-/// least one broker. With --http, the command queries the HTTP port instead, to check readiness (the broker can
+/// least one broker. Of several addresses, only the first is checked; `ottla cluster health` checks a whole cluster.
+/// With --http, the command queries the HTTP port instead, to check readiness (the broker can
 /// serve clients) or, with --live, liveness (the broker does not need a restart). A broker that is waiting for
 /// other brokers in its cluster is alive but not ready.
 #[derive(Args, Debug)]
@@ -93,9 +94,17 @@ impl HealthArgs {
             (Err(_), false) => Ok(()),
         };
         let printed = printed.and_then(|()| output.finish());
-        result.map_err(|reason| {
-            CommandError::Failed(format!("{address} is not healthy: {reason}"))
-        })?;
+        if let Err(reason) = result {
+            let has_others = self.http.is_none() && self.connect.settings()?.bootstrap.len() > 1;
+            let advice = if has_others {
+                "; only the first address was checked: for the cluster, run `ottla cluster health`"
+            } else {
+                ""
+            };
+            return Err(CommandError::Failed(format!(
+                "{address} is not healthy: {reason}{advice}"
+            )));
+        }
         if self.http.is_none() {
             // The broker is healthy, but its clients may need the warning about its advertised address.
             let left = self.timeout.saturating_sub(begun.elapsed());

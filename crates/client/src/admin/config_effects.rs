@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::is_job_secret;
 
 use super::{Admin, AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource};
@@ -17,6 +18,8 @@ const LOOKUP_MAX: Duration = Duration::from_secs(5);
 const RETENTION_MS: &str = "retention.ms";
 const RETENTION_BYTES: &str = "retention.bytes";
 const POLICY: &str = "cleanup.policy";
+/// How long compaction keeps old values and tombstones.
+const COMPACTION_DELAYS: [&str; 2] = ["min.compaction.lag.ms", "delete.retention.ms"];
 /// The name of a config that the broker does not describe tells whether it is a secret.
 const SECRET_WORDS: [&str; 4] = ["password", "secret", "jaas", ".key"];
 
@@ -140,6 +143,7 @@ struct Cleanup {
     age_ms: Option<i64>,
     bytes: Option<i64>,
     compacts: bool,
+    compaction_delays_ms: [Option<i64>; 2],
 }
 
 impl Cleanup {
@@ -156,17 +160,27 @@ impl Cleanup {
             age_ms: limit(RETENTION_MS),
             bytes: limit(RETENTION_BYTES),
             compacts: policy.contains("compact"),
+            compaction_delays_ms: COMPACTION_DELAYS.map(|name| value(name)?.trim().parse().ok()),
         }
     }
 
-    /// Only what deletes more than before.
+    /// Only what deletes more than before. `compacts` is then set if any record may be lost, whatever its age.
     fn beyond(self, old: Cleanup) -> Cleanup {
         let lower =
             |new: Option<i64>, old: Option<i64>| new.filter(|new| old.is_none_or(|old| *new < old));
+        let mut delays = self
+            .compaction_delays_ms
+            .into_iter()
+            .zip(old.compaction_delays_ms);
+        let compacts_more =
+            self.compacts && (!old.compacts || delays.any(|(new, old)| lower(new, old).is_some()));
+        // The current values of a table begin to expire.
+        let expires_keys = old.compacts && old.age_ms.is_none() && self.age_ms.is_some();
         Cleanup {
             age_ms: lower(self.age_ms, old.age_ms),
             bytes: lower(self.bytes, old.bytes),
-            compacts: self.compacts && !old.compacts,
+            compacts: compacts_more || expires_keys,
+            ..self
         }
     }
 }
@@ -259,7 +273,11 @@ impl Admin<'_> {
     ) -> Result<Vec<String>, ClientError> {
         let is_topic = matches!(resource, ConfigResource::Topic(_));
         let new_value = |name: &str| {
-            let name = format!("{}{name}", if is_topic { "" } else { "log." });
+            let name = match name {
+                _ if is_topic => name.to_owned(),
+                _ if COMPACTION_DELAYS.contains(&name) => format!("log.cleaner.{name}"),
+                _ => format!("log.{name}"),
+            };
             let effect = effects
                 .iter()
                 .find(|it| it.name == name && !it.was_not_set)?;
@@ -269,17 +287,20 @@ impl Admin<'_> {
                 .clone()
                 .or(name.ends_with(RETENTION_MS).then(|| "0".to_owned()))
         };
-        let topics = match resource {
-            _ if [RETENTION_MS, RETENTION_BYTES, POLICY]
-                .into_iter()
-                .all(|it| new_value(it).is_none()) =>
-            {
-                Vec::new()
+        let mut names = [RETENTION_MS, RETENTION_BYTES, POLICY]
+            .into_iter()
+            .chain(COMPACTION_DELAYS);
+        let (topics, mut losing) = match resource {
+            _ if names.all(|it| new_value(it).is_none()) => return Ok(Vec::new()),
+            ConfigResource::Topic(name) => (vec![self.describe_topic(name).await?], Vec::new()),
+            _ => {
+                let hidden = self
+                    .may_hide_topics()
+                    .await
+                    .then(|| "any topics that you may not see".to_owned());
+                (self.list_topics().await?, Vec::from_iter(hidden))
             }
-            ConfigResource::Topic(name) => vec![self.describe_topic(name).await?],
-            _ => self.list_topics().await?,
         };
-        let mut losing = Vec::new();
         for topic in topics {
             let entries = self
                 .describe_configs(&ConfigResource::Topic(topic.name.to_string()), false)
@@ -297,6 +318,12 @@ impl Admin<'_> {
             }
         }
         Ok(losing)
+    }
+
+    /// Brokers reveal that a topic does not exist only to those who would be allowed to see it.
+    async fn may_hide_topics(&self) -> bool {
+        let unknown = self.describe_topic("ottla-check-of-any-topic").await;
+        unknown.is_err_and(|it| it.code() != Some(ErrorCode::UnknownTopicOrPartition))
     }
 
     async fn loses_records(&self, topic: &TopicMetadata, cleanup: Cleanup, now_ms: i64) -> bool {

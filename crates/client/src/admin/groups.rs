@@ -1,6 +1,7 @@
 //! Listing, describing and deleting groups.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::join_all;
@@ -10,6 +11,7 @@ use ottla_protocol::messages::{
     delete_groups_request,
 };
 use ottla_protocol::{ErrorCode, NodeId};
+use tokio::time::{Instant, sleep};
 
 use super::coordinators::{ANY_VERSION, check, rejected, subject};
 use super::{Admin, GroupEpochs, MemberProgress, assignment};
@@ -68,6 +70,40 @@ pub struct GroupMember {
 }
 
 impl Admin<'_> {
+    /// Fails if [`list_groups`](Self::list_groups) may lack groups, because a broker lists only those that it coordinates. It
+    /// passes if the caller may not see the topic of the offsets.
+    pub async fn check_coordinators(&self) -> Result<(), ClientError> {
+        const OFFSETS_TOPIC: &str = "__consumer_offsets";
+        // An election takes a moment.
+        const WAIT_MAX: Duration = Duration::from_secs(2);
+        let deadline = Instant::now() + WAIT_MAX;
+        loop {
+            let Ok(topic) = self.describe_topic(OFFSETS_TOPIC).await else {
+                return Ok(());
+            };
+            let offline = topic
+                .partitions
+                .iter()
+                .filter(|it| it.leader.is_none())
+                .count();
+            if offline == 0 {
+                return Ok(());
+            } else if Instant::now() >= deadline {
+                let why = format!(
+                    "{offline} of the {} partitions of {OFFSETS_TOPIC} have no leader, so their groups are missing: start \
+                     the brokers that are down",
+                    topic.partitions.len()
+                );
+                return Err(ClientError::rejected(
+                    "the list of groups".to_owned(),
+                    ErrorCode::CoordinatorNotAvailable,
+                    Some(&why),
+                ));
+            }
+            sleep(WAIT_MAX / 8).await;
+        }
+    }
+
     /// Lists the groups of all brokers, sorted by id; with `states` only groups in one of these states.
     pub async fn list_groups(&self, states: &[String]) -> Result<Vec<GroupListing>, ClientError> {
         let attempt = |_| async move {

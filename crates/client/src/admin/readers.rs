@@ -55,7 +55,11 @@ impl Admin<'_> {
                 readers.add(topic, &group.id, is_idle(&group));
             }
         }
-        readers.is_complete = unchecked == 0;
+        readers.is_complete = unchecked == 0
+            && matches!(
+                timeout_at(deadline, self.check_coordinators()).await,
+                Ok(Ok(()))
+            );
         readers
     }
 

@@ -169,6 +169,9 @@ impl ApplyArgs {
             .iter()
             .filter_map(PlannedChange::deleted_topic)
             .collect();
+        if !deleted.is_empty() {
+            crate::commands::topic::delete::require_deletion(&client, &deleted).await?;
+        }
         self.confirm.warn_of_readers(&client, &deleted).await;
         if self.dry_run {
             message!("would make {count}");

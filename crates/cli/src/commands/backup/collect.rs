@@ -126,6 +126,7 @@ async fn add(
     let admin = client.admin();
     match part {
         BackupPart::Groups => {
+            admin.check_coordinators().await?;
             let groups = admin
                 .list_groups(&[])
                 .await?

@@ -112,6 +112,9 @@ impl GroupLagArgs {
             Ok(())
         });
         self.print(&lags)?;
+        if self.groups.is_empty() {
+            client.admin().check_coordinators().await?;
+        }
         result
     }
 

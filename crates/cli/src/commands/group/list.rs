@@ -61,6 +61,7 @@ impl ListGroupsArgs {
                 output.line(&line)?;
             }
         }
-        Ok(output.finish()?)
+        output.finish()?;
+        Ok(client.admin().check_coordinators().await?)
     }
 }

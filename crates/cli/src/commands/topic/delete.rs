@@ -126,6 +126,19 @@ async fn check_topics(
     client: &Client,
     names: &[&str],
 ) -> Result<Vec<Result<(), ClientError>>, CommandError> {
+    require_deletion(client, names).await?;
+    let mut outcomes = Vec::new();
+    for name in names {
+        outcomes.push(client.admin().describe_topic(name).await.map(drop));
+    }
+    Ok(outcomes)
+}
+
+/// Fails if the user may not delete these topics.
+pub(in crate::commands) async fn require_deletion(
+    client: &Client,
+    names: &[&str],
+) -> Result<(), CommandError> {
     // ALL on the cluster also allows it, and shows as ALTER.
     if client
         .admin()
@@ -138,9 +151,5 @@ async fn check_topics(
             .map(|it| (Operation::Delete, NeededResource::Topic(it)));
         require(client, needed.collect()).await?;
     }
-    let mut outcomes = Vec::new();
-    for name in names {
-        outcomes.push(client.admin().describe_topic(name).await.map(drop));
-    }
-    Ok(outcomes)
+    Ok(())
 }

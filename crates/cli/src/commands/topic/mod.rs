@@ -5,7 +5,7 @@ mod alter;
 mod analyze;
 mod clone;
 mod create;
-mod delete;
+pub(super) mod delete;
 mod describe;
 mod grow;
 mod list;

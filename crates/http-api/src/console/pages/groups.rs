@@ -48,7 +48,11 @@ struct GroupRow {
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let groups = visit.client().admin().list_groups(&[]).await?;
-    let body = table(visit, groups, None).await;
+    let (missing, table) = (
+        missing_groups(visit).await,
+        table(visit, groups, None).await,
+    );
+    let body = html! { (missing) (table) };
     Ok(ConsolePage::new(ConsoleSection::Groups, "Groups", body).respond(visit))
 }
 
@@ -59,7 +63,9 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     let unknown = groups.len().saturating_sub(offsets.len());
     groups.retain(|group| offsets.get(&group.id).is_some_and(|it| !it.is_empty()));
     let table = table(visit, groups, Some(&offsets)).await;
+    let missing = missing_groups(visit).await;
     let body = html! {
+        (missing)
         @if unknown > 0 { (warning(&format!("This list may be incomplete: the offsets of {} of \
              the groups could not be fetched.", number(unknown)))) }
         (table)
@@ -67,6 +73,15 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
              this topic only." }
     };
     Ok(topic_page(visit, topic, body).respond(visit))
+}
+
+async fn missing_groups(visit: &PageRequest) -> Markup {
+    let checked = visit.client().admin().check_coordinators().await;
+    html! {
+        @if checked.is_err() {
+            (warning("This list may be incomplete: some partitions of __consumer_offsets have no leader."))
+        }
+    }
 }
 
 /// The lag of all groups is fetched only if the order depends on it.
