@@ -223,7 +223,7 @@ mod tests {
         assert_eq!(BTreeSet::from_iter(steps()).len(), steps().len());
         assert_eq!(
             steps().iter().filter(|it| it.starts_with("sim")).count() as u64 * SEEDS_PER_STEP,
-            3_600
+            3_800
         );
     }
 
