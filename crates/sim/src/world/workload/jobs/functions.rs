@@ -139,7 +139,7 @@ async fn write_comparisons(shared: &RunState, partition: i32) {
         sleep(Duration::from_millis(500)).await;
     }
     let mut writer = PartitionWriter::new(shared, SOURCE, partition).await;
-    for number in FIRST_COMPARISON.. {
+    for number in FIRST_COMPARISON..u64::MAX {
         let value = number.to_string();
         let push = |batch: &mut ottla_protocol::records::BatchBuilder| {
             batch.push(
