@@ -37,7 +37,12 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     (
         "ottla-function-worker",
-        &["ottla-job-rules", "ottla-platform", "ottla-protocol"],
+        &[
+            "ottla-job-rules",
+            "ottla-platform",
+            "ottla-protocol",
+            "ottla-schema",
+        ],
     ),
     ("ottla-iceberg", &["ottla-schema", "ottla-protocol"]),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),

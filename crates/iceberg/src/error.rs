@@ -1,8 +1,7 @@
 //! Why a table cannot be written, or one of its files cannot be read.
 
+use ottla_schema::COLUMNS_MAX;
 use parquet::errors::ParquetError;
-
-use crate::evolution::COLUMNS_MAX;
 
 const ADVICE: &str = "choose where to continue with `ottla job resume --from`";
 

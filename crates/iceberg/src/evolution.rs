@@ -4,15 +4,13 @@
 //! values, it gets a new one. Columns are never removed. A column is renamed only to a name that is new to it, so that records
 //! of older versions do not rename it back.
 
-use ottla_schema::{DataField, DataType, TypeRules, UnionRole};
+use ottla_schema::{COLUMNS_MAX, DataField, DataType, TypeRules, UnionRole};
 
 use crate::columns::{
     Column, ColumnType, NestedType, TableColumns, primitive_name, primitive_type,
 };
 use crate::error::TableError;
 
-/// It counts nested columns too.
-pub(crate) const COLUMNS_MAX: i32 = 2000;
 /// Among the sources, it marks a struct that has a field for each branch of a union. Any other struct of Avro is marked with
 /// `#` and the name of its record.
 const UNION_MARK: &str = "#union#";
@@ -93,10 +91,20 @@ impl TableColumns {
     /// # Errors
     /// The table would have too many columns. It must not be used then.
     pub fn bind(&mut self, fields: &[DataField]) -> Result<Binding, TableError> {
-        let (mut columns, last_id) = (std::mem::take(&mut self.columns), self.last_id);
+        let columns_max = COLUMNS_MAX.max(self.last_id as usize);
+        // The time to match fields grows with the square of their number.
+        if fields
+            .iter()
+            .map(|it| it.data_type.leaf_count())
+            .sum::<usize>()
+            > columns_max
+        {
+            return Err(TableError::TooManyColumns);
+        }
+        let mut columns = std::mem::take(&mut self.columns);
         let bound = self.bind_struct(&mut columns, fields, &RESERVED_NAMES);
         self.columns = columns;
-        if self.last_id > COLUMNS_MAX.max(last_id) {
+        if self.last_id as usize > columns_max {
             return Err(TableError::TooManyColumns);
         }
         Ok(Binding::Struct(bound))
@@ -437,7 +445,7 @@ fn free_name(columns: &[Column], field: &str, reserved: &[&str]) -> String {
     let base = if field.is_empty() {
         "_".to_owned()
     } else {
-        field.replace('.', "_")
+        field.replace(|it: char| it == '.' || it.is_control(), "_")
     };
     let mut names =
         std::iter::once(base.clone()).chain((2..).map(|number| format!("{base}_{number}")));

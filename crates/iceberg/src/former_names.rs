@@ -39,7 +39,10 @@ impl VersionedSchema {
             .earlier
             .iter()
             .map_while(|(id, it)| Some((*id, it.value_type(message, rules).ok()?.data_type)));
-        if let Some(id) = self.id {
+        if let Some(id) = self
+            .id
+            .filter(|_| found.data_type.leaf_count() <= ottla_schema::COLUMNS_MAX)
+        {
             let earlier = Vec::from_iter(earlier);
             add_history(
                 (id, &mut found.data_type),

@@ -2,6 +2,7 @@
 
 use serde::de::IgnoredAny;
 
+use crate::json_strings::outside_strings;
 use crate::schema::Mismatch;
 
 /// Of objects and arrays in one another.
@@ -152,17 +153,4 @@ fn depth_after(depth: usize, byte: u8) -> Result<usize, String> {
         b'}' | b']' => Ok(depth.saturating_sub(1)),
         _ => Ok(depth),
     }
-}
-
-pub(crate) fn outside_strings(text: &[u8]) -> impl Iterator<Item = (usize, u8)> {
-    let (mut is_inside, mut is_escaped) = (false, false);
-    text.iter().copied().enumerate().filter(move |&(_, byte)| {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' if is_inside => is_escaped = true,
-            b'"' => is_inside = !is_inside,
-            _ => return !is_inside,
-        }
-        false
-    })
 }

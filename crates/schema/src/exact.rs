@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use crate::conversion::outside_strings;
+use crate::json_strings::outside_strings;
 use crate::schema::Schema;
 use crate::source_place::SourceTextCheck;
 

@@ -12,6 +12,7 @@
 //! - [`conversion`] defines the limits for conversions to and from JSON.
 //! - [`exact`] has what the languages share for the JSON that programs work on, which loses nothing.
 //! - [`source_place`] keeps the meaning of a string that is text in one schema and bytes in another.
+//! - [`json_strings`] finds the ends and escapes of JSON strings.
 //! - [`ordered_json`] represents JSON values that preserve the order of their keys.
 
 mod avro;
@@ -20,6 +21,7 @@ mod conversion;
 mod exact;
 #[cfg(feature = "schemas")]
 mod json;
+mod json_strings;
 #[cfg(feature = "schemas")]
 mod ordered_json;
 #[cfg(feature = "schemas")]
@@ -32,9 +34,12 @@ mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
 pub use exact::{ExactOptions, JsonNumbers};
+pub use json_strings::plain_length;
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };
 pub use source_place::{SourceTextCheck, SourceTexts, TextKind};
-pub use typed::{DataField, DataType, DataValue, DecodedValue, TypeRules, UnionRole, ValueType};
+pub use typed::{
+    COLUMNS_MAX, DataField, DataType, DataValue, DecodedValue, TypeRules, UnionRole, ValueType,
+};
 pub use wire::{RecordPart, SchemaName};

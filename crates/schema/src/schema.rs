@@ -123,6 +123,17 @@ impl SchemaType {
         }
     }
 
+    /// An estimate of the memory that is needed to parse a text. Only Protobuf has one: the other languages have
+    /// [a fixed limit](crate::vet_schema_json).
+    #[cfg_attr(not(feature = "schemas"), expect(unused_variables))]
+    pub fn parsing_bytes(self, text: &str) -> usize {
+        match self {
+            #[cfg(feature = "schemas")]
+            SchemaType::Protobuf => crate::protobuf::parsing_bytes(text),
+            _ => 0,
+        }
+    }
+
     /// In any letter case.
     pub fn from_name(name: &str) -> Option<SchemaType> {
         let all = [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf];

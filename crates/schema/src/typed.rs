@@ -9,7 +9,12 @@ use crate::scalars::Misfit;
 /// Of structs, lists and maps in one another.
 pub(crate) const TYPE_DEPTH_MAX: usize = 16;
 pub(crate) const JSON_BYTES_MAX: usize = 16 << 20;
+/// It counts nested columns too.
+pub const COLUMNS_MAX: usize = 2000;
+/// No further type is expanded after this many. The result then has too many columns for a table.
 const TYPES_MAX: usize = 5000;
+/// Each walk can find further cycles.
+const WALKS_MAX: usize = 8;
 /// Of the name of a field in a message.
 const NAME_CHARS_MAX: usize = 100;
 /// Of the values in all lists and maps of one value. An item can take no bytes at all.
@@ -117,8 +122,19 @@ pub enum DataValue<'a> {
     Map(Vec<(DataValue<'a>, DataValue<'a>)>),
 }
 
-/// Counts the types of a schema, or the items of a value.
-pub(crate) struct Budget(usize, &'static str);
+/// Counts the items of a value.
+pub(crate) struct Budget(usize);
+
+/// Decides which types of a schema are expanded, and which become JSON text.
+pub(crate) struct TypeWalk<Id> {
+    /// The types that lead to the current one.
+    enclosing: Vec<Id>,
+    types_left: usize,
+    /// The types that were found to contain themselves.
+    recursive: Vec<Id>,
+    /// How many of those are not expanded at all, except as the root.
+    cut_count: usize,
+}
 
 /// What is kept while one value is decoded.
 pub(crate) struct Decoding {
@@ -139,7 +155,7 @@ impl From<DataType> for ValueType {
 impl Decoding {
     pub(crate) fn new() -> Decoding {
         Decoding {
-            items: Budget::of_items(),
+            items: Budget(ITEMS_MAX),
             misfit: None,
         }
     }
@@ -196,20 +212,70 @@ impl DataValue<'_> {
 }
 
 impl Budget {
-    pub(crate) fn of_types() -> Budget {
-        Budget(TYPES_MAX, "the schema has too many fields for a table")
-    }
-
-    fn of_items() -> Budget {
-        Budget(
-            ITEMS_MAX,
-            "the lists and maps of the value have too many items",
-        )
-    }
-
     pub(crate) fn spend(&mut self, count: usize) -> Result<(), String> {
-        self.0 = self.0.checked_sub(count).ok_or(self.1)?;
+        let left = self.0.checked_sub(count);
+        self.0 = left.ok_or("the lists and maps of the value have too many items")?;
         Ok(())
+    }
+}
+
+impl DataType {
+    /// The number of its columns that contain no others.
+    pub fn leaf_count(&self) -> usize {
+        match self {
+            DataType::Struct(fields) => fields.iter().map(|it| it.data_type.leaf_count()).sum(),
+            DataType::List(item) => item.leaf_count(),
+            DataType::Map(key, value) => key.leaf_count() + value.leaf_count(),
+            _ => 1,
+        }
+    }
+}
+
+impl<Id: Clone + PartialEq> TypeWalk<Id> {
+    /// A cycle of types is first followed until a type repeats. If types refer to each other in many ways, that gives more
+    /// columns than a table can have. Cycles are then cut at their first member.
+    pub(crate) fn run(walk_root: impl Fn(&mut TypeWalk<Id>) -> ValueType) -> ValueType {
+        let mut walk = TypeWalk {
+            enclosing: Vec::new(),
+            types_left: TYPES_MAX,
+            recursive: Vec::new(),
+            cut_count: 0,
+        };
+        let mut found = walk_root(&mut walk);
+        for _ in 1..WALKS_MAX {
+            let fits = walk.types_left > 0 && found.data_type.leaf_count() <= COLUMNS_MAX;
+            if fits || walk.cut_count == walk.recursive.len() {
+                break;
+            }
+            (walk.types_left, walk.cut_count) = (TYPES_MAX, walk.recursive.len());
+            found = walk_root(&mut walk);
+        }
+        found
+    }
+
+    /// Call this for each type.
+    pub(crate) fn count(&mut self) {
+        self.types_left = self.types_left.saturating_sub(1);
+    }
+
+    /// Returns whether the type is expanded. If so, [`leave`](Self::leave) must follow.
+    pub(crate) fn enter(&mut self, id: &Id) -> bool {
+        if let Some(first) = self.enclosing.iter().position(|it| it == id) {
+            for member in &self.enclosing[first..] {
+                if !self.recursive.contains(member) {
+                    self.recursive.push(member.clone());
+                }
+            }
+            return false;
+        }
+        let is_cut = !self.enclosing.is_empty() && self.recursive[..self.cut_count].contains(id);
+        let is_expanded = !is_cut && self.enclosing.len() < TYPE_DEPTH_MAX && self.types_left > 0;
+        self.enclosing.extend(is_expanded.then(|| id.clone()));
+        is_expanded
+    }
+
+    pub(crate) fn leave(&mut self) {
+        self.enclosing.pop();
     }
 }
 

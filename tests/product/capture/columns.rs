@@ -28,11 +28,52 @@ pub(crate) fn add(suite: &mut Suite) {
         "capture_has_a_view_that_orders_partitions_by_time",
         view_of_partitions,
     );
+    suite.standalone(
+        "capture_cuts_cycles_of_types_and_waits_at_a_schema_that_is_too_wide",
+        wide,
+    );
 }
 
 fn present(lake: &Lake, broker: &JobBroker, name: &str) -> Vec<String> {
     let values = lake.column(broker, name).into_iter();
     values.filter(|it| it != "null").collect()
+}
+
+fn wide() {
+    let (lake, broker) = Lake::start();
+    let (registry, url) = (
+        RegistryClient::of(&broker.0),
+        http_address(&broker.0).unwrap(),
+    );
+    let produce = |topic: &str, value: &str| {
+        let line = format!("produce {topic} --value-format schema --registry http://{url}");
+        broker.tool(&line).stdin(value).succeed()
+    };
+    let message = |it: usize| {
+        let [a, b, c] = [it + 1, it * 4 + 2, it * 7 + 3].map(|other| other % 15);
+        format!("message M{it} {{ string s = 1; M{a} a = 2; M{b} b = 3; M{c} c = 4; }}")
+    };
+    let schema = format!(
+        "syntax = 'proto3'; {}",
+        String::from_iter((0..15).map(message))
+    );
+    registry.register(
+        "in-value",
+        &json!({"schemaType": "PROTOBUF", "schema": schema}),
+    );
+    produce("in", r#"{"s": "outer", "a": {"s": "inner"}}"#);
+    broker.run("capture create c --topic in --from earliest");
+    assert_eq!(present(&lake, &broker, "s"), ["outer"]);
+    assert!(present(&lake, &broker, "a")[0].contains("inner"));
+    assert!(present(&lake, &broker, "_error").is_empty());
+
+    broker.run("capture create wide --topic out --from earliest");
+    let fields = (0..6000).map(|it| json!({"name": format!("f{it}"), "type": "int", "default": 0}));
+    let schema = json!({"type": "record", "name": "R", "fields": Vec::from_iter(fields)});
+    registry.register("out-value", &json!({"schema": schema.to_string()}));
+    produce("out", "{}");
+    broker.tool("capture flush wide").fail();
+    broker.expect_job("wide", "more than 2000 columns");
 }
 
 /// One capture is older than the subject, and the other one is younger than all versions.

@@ -13,8 +13,6 @@ use crate::limits::{PARSED_SCHEMAS_BYTES_MAX, REFERENCED_BYTES_MAX, REFERENCED_S
 /// What a parsed schema takes at least, whatever its text.
 const PARSED_BYTES_MIN: usize = 8 << 10;
 
-type SchemaParser = fn(SchemaType, &str, &[ReferencedText<'_>]) -> Result<Schema, InvalidSchema>;
-
 /// By the address of the stored schema, which each entry keeps alive. What it refers to cannot change while it exists.
 #[derive(Default)]
 pub(super) struct ParsedSchemas(Mutex<ParsedTable>);
@@ -72,7 +70,7 @@ pub(super) fn parse(
     registry: &RegistryState,
     context: &str,
     stored: &StoredSchema,
-    parser: SchemaParser,
+    parser: impl FnOnce(SchemaType, &str, &[ReferencedText<'_>]) -> Result<Schema, InvalidSchema>,
 ) -> Result<(Schema, usize), InvalidSchema> {
     let schema_type = SchemaType::from_name(&stored.schema_type);
     let schema_type =

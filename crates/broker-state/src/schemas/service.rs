@@ -8,7 +8,7 @@ use ottla_metadata::operations::{AlterRegistry, RegistryChange};
 use ottla_metadata::registry::{RegistryState, StoredSchema};
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_platform::work::blocking;
-use ottla_schema::{InvalidSchema, Schema, SchemaType};
+use ottla_schema::{InvalidSchema, ReferencedText, Schema, SchemaType};
 use tokio::sync::Semaphore;
 
 use super::parsed::{self, ParsedSchemas};
@@ -64,13 +64,27 @@ impl SchemaService {
     }
 
     /// Reads a schema that a client has sent. If it would only pass as one that is stored already, it comes with the reason.
-    /// May block.
+    /// `memory_bytes_max` is for the work on a Protobuf schema. May block.
     pub fn parse_new(
         registry: &RegistryState,
         context: &str,
         schema: &StoredSchema,
+        memory_bytes_max: usize,
     ) -> Result<(Schema, Option<InvalidSchema>), InvalidSchema> {
-        match parsed::parse(registry, context, schema, Schema::parse) {
+        let parse = |language: SchemaType, text: &str, references: &[ReferencedText<'_>]| {
+            let texts = references.iter().map(|it| it.text).chain([text]);
+            let bytes: usize = texts.map(|it| language.parsing_bytes(it)).sum();
+            if bytes > memory_bytes_max {
+                return Err(InvalidSchema(format!(
+                    "the schema and its references would take about {} MiB to parse, which exceeds the limit of {} MiB: \
+                     remove unused messages, or raise the broker's memory limit if it is below 2 GiB",
+                    bytes.div_ceil(1 << 20),
+                    memory_bytes_max >> 20
+                )));
+            }
+            Schema::parse(language, text, references)
+        };
+        match parsed::parse(registry, context, schema, parse) {
             Ok((parsed, _)) => Ok((parsed, None)),
             // The laxer rules for stored JSON schemas would allow the work that the error has just prevented.
             Err(why) if schema.schema_type != SchemaType::Avro.name() => Err(why),
@@ -87,6 +101,14 @@ impl SchemaService {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         run_in_turn(&self.registry_jobs, work).await
+    }
+
+    /// Runs the check of a batch that would hold up a network thread; `None` if the broker stops.
+    pub async fn run_validation<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        run_in_turn(&self.validation_jobs, work).await
     }
 
     pub fn write_metrics(&self, image: &MetadataImage, page: &mut MetricsPage) {

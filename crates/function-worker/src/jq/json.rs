@@ -82,9 +82,8 @@ impl JsonWriter {
 
     fn string(&mut self, mut rest: &[u8]) {
         self.text.push(b'"');
-        while let Some(at) = rest
-            .iter()
-            .position(|it| matches!(it, b'"' | b'\\' | ..0x20 | 0x7f))
+        while let at = ottla_schema::plain_length(rest, Some(0x7f))
+            && at < rest.len()
         {
             self.text.extend(&rest[..at]);
             match b"\"\\\x08\x0c\n\r\t".iter().position(|it| *it == rest[at]) {

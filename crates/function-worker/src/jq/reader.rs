@@ -5,6 +5,7 @@
 use std::fmt;
 
 use bytes::Bytes;
+use ottla_schema::plain_length;
 
 use super::number::Number;
 use super::value::{Members, Value};
@@ -197,7 +198,7 @@ impl Cursor<'_> {
         let mut unescaped: Option<Vec<u8>> = None;
         loop {
             let (text, start) = (self.text, self.at);
-            self.at += plain_length(&text[start..]) + 1;
+            self.at += plain_length(&text[start..], None) + 1;
             match (text.get(self.at - 1)?, &mut unescaped) {
                 (b'"', None) => return Some(None),
                 (b'"', Some(bytes)) => {
@@ -319,24 +320,6 @@ impl Cursor<'_> {
         let count = rest.take_while(|it| it.is_ascii_digit()).count();
         (count > 0).then(|| self.at += count)
     }
-}
-
-/// Counts the bytes before the first quote, backslash or control character, eight at a time.
-fn plain_length(text: &[u8]) -> usize {
-    const ONES: u64 = u64::MAX / 255;
-    // The lowest bit that this sets is in the first byte that is less than the limit.
-    let below = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & (ONES << 7);
-    let equal = |word: u64, byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
-    let (words, rest) = text.as_chunks::<8>();
-    for (index, word) in words.iter().enumerate() {
-        let word = u64::from_le_bytes(*word);
-        let found = equal(word, b'"') | equal(word, b'\\') | below(word, 0x20);
-        if found != 0 {
-            return index * 8 + found.trailing_zeros() as usize / 8;
-        }
-    }
-    let is_plain = |byte: &&u8| !matches!(byte, b'"' | b'\\' | ..0x20);
-    words.len() * 8 + rest.iter().take_while(is_plain).count()
 }
 
 #[cfg(test)]

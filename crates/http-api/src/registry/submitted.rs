@@ -1,5 +1,6 @@
 //! A schema that a client has sent, read and brought into the form in which it would be stored. May block.
 
+use ottla_broker_state::limits::PROTOBUF_PARSING_BYTES_MAX;
 use ottla_broker_state::schemas::{SchemaService, SubjectOperation};
 use ottla_metadata::image::Configs;
 use ottla_metadata::registry::{
@@ -103,9 +104,10 @@ impl SubmittedSchema {
         } else {
             Ok(())
         };
-        let (parsed, flaw) = match vetted
-            .and_then(|()| SchemaService::parse_new(registry, subject.context(), &as_sent))
-        {
+        let memory_bytes_max = call.broker().config.memory.fit(PROTOBUF_PARSING_BYTES_MAX);
+        let (parsed, flaw) = match vetted.and_then(|()| {
+            SchemaService::parse_new(registry, subject.context(), &as_sent, memory_bytes_max)
+        }) {
             Ok((parsed, flaw)) => (Ok(parsed), flaw),
             Err(why) => (Err(why), None),
         };

@@ -3,6 +3,7 @@
 use std::fmt::LowerExp;
 
 use super::json::AvroJson;
+use crate::json_strings::plain_length;
 
 pub(crate) fn push_json(out: &mut String, json: &AvroJson) {
     match json {
@@ -38,21 +39,25 @@ pub(super) fn push_list<T>(
 }
 
 pub(super) fn push_string(out: &mut String, text: &str) {
+    out.reserve(text.len() + 2);
     out.push('"');
-    for character in text.chars() {
-        match character {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\u{8}' => out.push_str("\\b"),
-            '\t' => out.push_str("\\t"),
-            '\n' => out.push_str("\\n"),
-            '\u{c}' => out.push_str("\\f"),
-            '\r' => out.push_str("\\r"),
-            '\0'..' ' => out.push_str(&format!("\\u{:04X}", u32::from(character))),
-            _ => out.push(character),
+    let mut rest = text;
+    loop {
+        let (plain, special) = rest.split_at(plain_length(rest.as_bytes(), None));
+        out.push_str(plain);
+        match special.bytes().next() {
+            None => return out.push('"'),
+            Some(b'"') => out.push_str("\\\""),
+            Some(b'\\') => out.push_str("\\\\"),
+            Some(8) => out.push_str("\\b"),
+            Some(b'\t') => out.push_str("\\t"),
+            Some(b'\n') => out.push_str("\\n"),
+            Some(12) => out.push_str("\\f"),
+            Some(b'\r') => out.push_str("\\r"),
+            Some(control) => out.push_str(&format!("\\u{control:04X}")),
         }
+        rest = &special[1..];
     }
-    out.push('"');
 }
 
 /// As `1.25e-3`: the fewest digits that tell the number from all others, but at least two.

@@ -12,7 +12,7 @@ use super::{check, compare, encode, render, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
 use crate::source_place::SourcePlace;
-use crate::typed::{Budget, DecodedValue, TypeRules, ValueType};
+use crate::typed::{DecodedValue, TypeRules, TypeWalk, ValueType};
 
 pub(crate) struct AvroSchema {
     types: AvroTypes,
@@ -171,8 +171,9 @@ impl AvroSchema {
         _: Option<&str>,
         rules: TypeRules,
     ) -> Result<ValueType, String> {
-        let budget = &mut Budget::of_types();
-        typed::data_type((&self.types, rules), self.root, &mut Vec::new(), budget).map(Into::into)
+        Ok(TypeWalk::run(|walk| {
+            typed::data_type((&self.types, rules), self.root, walk).into()
+        }))
     }
 
     pub(crate) fn data_value<'a>(

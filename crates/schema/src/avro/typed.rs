@@ -12,8 +12,8 @@ use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
 use crate::connect::{ConnectType, VARIABLE_DECIMAL, decimal_type};
 use crate::scalars::{DECIMAL_DIGITS_MAX, Misfit, decimal_of_bytes, time_of_count, time_of_text};
 use crate::typed::{
-    Budget, DataField, DataType, DataValue, DecodedValue, Decoding, JSON_BYTES_MAX, TYPE_DEPTH_MAX,
-    TypeRules, UnionRole, weight,
+    DataField, DataType, DataValue, DecodedValue, Decoding, JSON_BYTES_MAX, TypeRules, TypeWalk,
+    UnionRole, weight,
 };
 
 fn is_null(types: &AvroTypes, id: AvroTypeId) -> bool {
@@ -40,59 +40,49 @@ fn branch_name(avro_type: &AvroType) -> String {
     label.rsplit('.').next().unwrap_or_default().to_owned()
 }
 
-/// `enclosing` has the types that lead to this one.
 pub(super) fn data_type(
     (types, rules): (&AvroTypes, TypeRules),
     id: AvroTypeId,
-    enclosing: &mut Vec<AvroTypeId>,
-    budget: &mut Budget,
-) -> Result<DataType, String> {
+    walk: &mut TypeWalk<AvroTypeId>,
+) -> DataType {
     let (id, is_extended) = (without_null(types, id), rules == TypeRules::Extended);
-    budget.spend(1)?;
+    walk.count();
     let of_connect = is_extended.then(|| type_of_connect(types, id)).flatten();
     if let Some(simple) = of_connect.or_else(|| simple_type(types, id)) {
-        return Ok(simple);
-    } else if enclosing.contains(&id) || enclosing.len() == TYPE_DEPTH_MAX {
-        return Ok(DataType::Json);
+        return simple;
+    } else if !walk.enter(&id) {
+        return DataType::Json;
     }
-    enclosing.push(id);
-    let mut inner = |id| data_type((types, rules), id, enclosing, budget);
+    let mut inner = |id| data_type((types, rules), id, walk);
     let found = match &types[id].kind {
-        AvroKind::Array(item) => DataType::List(inner(*item)?.into()),
-        AvroKind::Map(value) => DataType::Map(DataType::String.into(), inner(*value)?.into()),
+        AvroKind::Array(item) => DataType::List(inner(*item).into()),
+        AvroKind::Map(value) => DataType::Map(DataType::String.into(), inner(*value).into()),
         AvroKind::Record(record) if !record.fields.is_empty() => {
             let fields = record.fields.iter().map(|it| {
                 let avro_type = &types[without_null(types, it.type_id)];
-                Ok(DataField {
+                DataField {
                     aliases: it.aliases.clone(),
                     union: match avro_type.kind {
                         _ if !is_extended => UnionRole::None,
                         AvroKind::Union(_) => UnionRole::Union,
                         _ => UnionRole::Branch(branch_name(avro_type)),
                     },
-                    ..DataField::new(&it.name, inner(it.type_id)?)
-                })
+                    ..DataField::new(&it.name, inner(it.type_id))
+                }
             });
-            DataType::Struct(fields.collect::<Result<_, String>>()?)
+            DataType::Struct(fields.collect())
         }
         AvroKind::Union(branches) if branches.len() > 1 => {
-            let field = |it: AvroTypeId| {
-                Ok(DataField {
-                    origin: Some(types[it].label()),
-                    ..DataField::new(&branch_name(&types[it]), inner(it)?)
-                })
+            let field = |it: AvroTypeId| DataField {
+                origin: Some(types[it].label()),
+                ..DataField::new(&branch_name(&types[it]), inner(it))
             };
-            DataType::Struct(
-                not_null(types, branches)
-                    .into_iter()
-                    .map(field)
-                    .collect::<Result<_, String>>()?,
-            )
+            DataType::Struct(not_null(types, branches).into_iter().map(field).collect())
         }
         _ => DataType::Json,
     };
-    enclosing.pop();
-    Ok(found)
+    walk.leave();
+    found
 }
 
 fn connect_type(avro_type: &AvroType) -> Option<ConnectType> {

@@ -15,7 +15,7 @@ use super::{check, compare, cost, patterns, typed, values};
 use crate::conversion::{compact_json, tree_bytes};
 use crate::ordered_json::OrderedJson;
 use crate::schema::{CompatibilityPolicy, InvalidSchema, Mismatch, ReferencedText, SchemaRules};
-use crate::typed::{Budget, DecodedValue, TypeRules, ValueType};
+use crate::typed::{DecodedValue, TypeRules, TypeWalk, ValueType};
 
 pub(crate) struct JsonSchema {
     text: String,
@@ -126,13 +126,9 @@ impl JsonSchema {
         _: Option<&str>,
         rules: TypeRules,
     ) -> Result<ValueType, String> {
-        let budget = &mut Budget::of_types();
-        typed::value_type(
-            (&self.graph, rules),
-            self.graph.root,
-            &mut Vec::new(),
-            budget,
-        )
+        Ok(TypeWalk::run(|walk| {
+            typed::value_type((&self.graph, rules), self.graph.root, walk)
+        }))
     }
 
     /// It checks only what the type needs.

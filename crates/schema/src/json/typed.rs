@@ -8,30 +8,30 @@ use super::graph::JsonGraph;
 use super::node::{ContentModel, JsonNode, JsonNodeId};
 use super::parts::JsonType;
 use crate::connect::{ConnectType, VARIABLE_DECIMAL, decimal_type};
-use crate::typed::{Budget, DataField, DataType, TYPE_DEPTH_MAX, TimeUnits, TypeRules, ValueType};
+use crate::typed::{
+    DataField, DataType, TYPE_DEPTH_MAX, TimeUnits, TypeRules, TypeWalk, ValueType,
+};
 
 /// `enclosing` has the subschemas that lead to this one.
 pub(super) fn value_type(
     (graph, rules): (&JsonGraph, TypeRules),
     id: JsonNodeId,
-    enclosing: &mut Vec<JsonNodeId>,
-    budget: &mut Budget,
-) -> Result<ValueType, String> {
-    budget.spend(1)?;
+    walk: &mut TypeWalk<JsonNodeId>,
+) -> ValueType {
+    walk.count();
     let (id, is_extended) = (resolved(graph, id), rules == TypeRules::Extended);
     let node = &graph.nodes[id];
     if let Some(logical) = node.logical_type.as_deref().filter(|_| is_extended) {
-        return Ok(logical.clone());
+        return logical.clone();
     }
-    let is_too_deep = enclosing.contains(&id) || enclosing.len() == TYPE_DEPTH_MAX;
+    let is_expanded = walk.enter(&id);
     let is_combined = members(graph, id).next().is_some();
     let properties = (is_extended || !is_combined).then(|| properties(graph, id));
-    enclosing.push(id);
     let mut units = TimeUnits::default();
     let mut inner = |id| {
-        let found = value_type((graph, rules), id, enclosing, budget)?;
+        let found = value_type((graph, rules), id, walk);
         units.inner.push(found.units);
-        Ok::<_, String>(found.data_type)
+        found.data_type
     };
     let data_type = match (&not_null(node)[..], properties.flatten()) {
         ([JsonType::Boolean], _) => DataType::Boolean,
@@ -39,27 +39,29 @@ pub(super) fn value_type(
         ([JsonType::Number], _) => DataType::Double,
         ([JsonType::String], _) => DataType::String,
         ([], _) if is_enum_of_strings(node) => DataType::String,
-        _ if is_too_deep => DataType::Json,
+        _ if !is_expanded => DataType::Json,
         (_, Some(properties)) => {
             let fields = properties.into_iter();
-            let fields = fields.map(|(name, id)| Ok(DataField::new(name, inner(id)?)));
-            DataType::Struct(fields.collect::<Result<_, String>>()?)
+            let fields = fields.map(|(name, id)| DataField::new(name, inner(id)));
+            DataType::Struct(fields.collect())
         }
         _ if is_combined || !node.pattern_properties.is_empty() => DataType::Json,
         (types, None) => match (types, node.items, node.other_properties) {
             ([JsonType::Array], Some(items), _) if node.tuple.is_empty() => {
-                DataType::List(inner(items)?.into())
+                DataType::List(inner(items).into())
             }
             ([JsonType::Object], _, ContentModel::PartiallyOpen(values))
                 if node.properties.is_empty() =>
             {
-                DataType::Map(DataType::String.into(), inner(values)?.into())
+                DataType::Map(DataType::String.into(), inner(values).into())
             }
             _ => DataType::Json,
         },
     };
-    enclosing.pop();
-    Ok(ValueType { data_type, units })
+    if is_expanded {
+        walk.leave();
+    }
+    ValueType { data_type, units }
 }
 
 fn not_null(node: &JsonNode) -> Vec<JsonType> {

@@ -32,31 +32,44 @@ pub(super) struct LinkedProtobuf {
     pub(super) undefined_options: Vec<Vec<UninterpretedOption>>,
 }
 
-/// Confluent's registry finds a type in any reference or built-in file, whatever the imports say. That is tried second.
+/// Which files are loaded, and which of them a file can use.
+#[derive(Clone, Copy, PartialEq)]
+enum Loading {
+    Imported,
+    /// All references are loaded first, in their order, so that a chain of imports of any length needs no recursion.
+    InOrder,
+    /// Confluent's registry finds a type in any reference or built-in file, whatever the imports say. The time for that grows
+    /// with the square of their number.
+    SeeingAll,
+}
+
 pub(super) fn link(
     root: FileDescriptorProto,
     references: &[ReferencedText<'_>],
 ) -> Result<LinkedProtobuf, String> {
-    link_with(root.clone(), references, false)
-        .or_else(|why| link_with(root, references, true).map_err(|_| why))
+    let mut linked = link_with(root.clone(), references, Loading::Imported);
+    if references.len() >= IMPORT_DEPTH_MAX {
+        linked = linked.or_else(|_| link_with(root.clone(), references, Loading::InOrder));
+    }
+    linked.or_else(|why| link_with(root, references, Loading::SeeingAll).map_err(|_| why))
 }
 
 fn link_with(
     mut root: FileDescriptorProto,
     references: &[ReferencedText<'_>],
-    sees_all: bool,
+    loading: Loading,
 ) -> Result<LinkedProtobuf, String> {
     root.name = Some(OWN_NAME.to_owned());
     import_meta_if_used(&mut root);
     let (imports, public) = (root.dependency.clone(), root.public_dependency.clone());
     let mut loader = ProtobufLoader {
         references: references.iter().map(|it| (it.name, it.text)).collect(),
-        sees_all,
+        sees_all: loading == Loading::SeeingAll,
         open: Vec::new(),
         exports: BTreeMap::new(),
         files: Vec::new(),
     };
-    for reference in references.iter().filter(|_| sees_all) {
+    for reference in references.iter().filter(|_| loading != Loading::Imported) {
         loader.load(reference.name, OWN_NAME)?;
     }
     loader.add(root)?;

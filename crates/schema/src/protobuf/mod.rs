@@ -18,6 +18,7 @@ mod compare;
 mod convert;
 mod editions;
 mod encode;
+mod estimate;
 mod exact_encode;
 mod exact_render;
 mod limits;
@@ -36,5 +37,6 @@ mod typed;
 mod weight;
 mod wire;
 
+pub(crate) use estimate::parsing_bytes;
 pub(crate) use place::ProtobufPlace;
 pub(crate) use schema::ProtobufSchema;

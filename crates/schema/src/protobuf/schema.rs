@@ -19,11 +19,13 @@ use super::{check, compare, convert, editions, limits, maps, normalize, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
 use crate::source_place::SourcePlace;
-use crate::typed::{Budget, DecodedValue, Decoding, TypeRules, ValueType};
+use crate::typed::{DecodedValue, Decoding, TypeRules, TypeWalk, ValueType};
 
 pub(crate) struct ProtobufSchema {
     text: String,
     normalized_text: String,
+    /// A lookup compares it for many versions.
+    text_with_maps: OnceLock<String>,
     descriptor: Vec<u8>,
     model: ProtobufModel,
     /// Names and texts, for `pool`.
@@ -75,6 +77,7 @@ impl ProtobufSchema {
                 .iter()
                 .map(|it| (it.name.to_owned(), it.text.to_owned()))
                 .collect(),
+            text_with_maps: OnceLock::new(),
             pool: OnceLock::new(),
         })
     }
@@ -114,13 +117,16 @@ impl ProtobufSchema {
 
     /// With `map<key, value>` for each map. Earlier releases stored a descriptor in this way.
     pub(crate) fn text_with_maps(&self) -> String {
-        parse_file(&self.text).map_or_else(
-            |_| self.text(),
-            |mut file| {
-                maps::hide_entries(&mut file);
-                file_text(&file)
-            },
-        )
+        let text = self
+            .text_with_maps
+            .get_or_init(|| match parse_file(&self.text) {
+                Ok(mut file) => {
+                    maps::hide_entries(&mut file);
+                    file_text(&file)
+                }
+                Err(_) => self.text(),
+            });
+        text.clone()
     }
 
     pub(crate) fn top_level_fields(&self) -> Vec<String> {
@@ -203,8 +209,9 @@ impl ProtobufSchema {
             }
         };
         let message = convert::descriptor(self.pool().map_err(|it| it.0)?, message)?;
-        let budget = &mut Budget::of_types();
-        typed::message_type((&message, rules), &mut Vec::new(), budget).map(Into::into)
+        Ok(TypeWalk::run(|walk| {
+            typed::message_type((&message, rules), walk).into()
+        }))
     }
 
     pub(crate) fn data_value(

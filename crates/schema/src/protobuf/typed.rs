@@ -9,73 +9,59 @@ use super::{aliases, common_types};
 use crate::scalars::Misfit;
 use crate::schema::JsonStyle;
 use crate::typed::{
-    Budget, DataField, DataType, DataValue, Decoding, JSON_BYTES_MAX, TYPE_DEPTH_MAX, TypeRules,
-    weight,
+    DataField, DataType, DataValue, Decoding, JSON_BYTES_MAX, TypeRules, TypeWalk, weight,
 };
 
 const WRAPPERS: &str = "google/protobuf/wrappers.proto";
 
-/// `enclosing` has the messages that lead to this one.
 pub(super) fn message_type(
     (message, rules): (&MessageDescriptor, TypeRules),
-    enclosing: &mut Vec<MessageDescriptor>,
-    budget: &mut Budget,
-) -> Result<DataType, String> {
+    walk: &mut TypeWalk<MessageDescriptor>,
+) -> DataType {
     if let Some(common) = common_types::data_type(message).filter(|_| rules == TypeRules::Extended)
     {
-        return Ok(common);
+        return common;
     }
     let file = message.parent_file();
     match (file.name(), message.get_field(1)) {
-        ("google/protobuf/timestamp.proto", _) => return Ok(DataType::Timestamp { is_utc: true }),
+        ("google/protobuf/timestamp.proto", _) => return DataType::Timestamp { is_utc: true },
         (WRAPPERS, Some(wrapped)) if wrapped.kind().as_message().is_none() => {
-            return field_type((&wrapped, rules), enclosing, budget);
+            return field_type((&wrapped, rules), walk);
         }
         ("google/protobuf/any.proto" | "google/protobuf/struct.proto", _) => {
-            return Ok(DataType::Json);
+            return DataType::Json;
         }
-        _ if message.fields().len() == 0
-            || enclosing.contains(message)
-            || enclosing.len() == TYPE_DEPTH_MAX =>
-        {
-            return Ok(DataType::Json);
-        }
-        _ => enclosing.push(message.clone()),
+        _ if message.fields().len() == 0 || !walk.enter(message) => return DataType::Json,
+        _ => {}
     }
     // These are the names of the rows of Debezium, and of other structs of Kafka Connect that have no name.
     let is_numbered_by_position =
         message.name() == "Value" || message.name().starts_with("ConnectDefault");
-    let fields = message.fields().map(|it| {
-        Ok(DataField {
-            number: (!is_numbered_by_position).then(|| it.number()),
-            ..DataField::new(
-                &aliases::removed(it.name()),
-                field_type((&it, rules), enclosing, budget)?,
-            )
-        })
+    let fields = message.fields().map(|it| DataField {
+        number: (!is_numbered_by_position).then(|| it.number()),
+        ..DataField::new(&aliases::removed(it.name()), field_type((&it, rules), walk))
     });
-    let fields = fields.collect::<Result<_, String>>()?;
-    enclosing.pop();
-    Ok(DataType::Struct(fields))
+    let fields = fields.collect();
+    walk.leave();
+    DataType::Struct(fields)
 }
 
 fn field_type(
     (field, rules): (&FieldDescriptor, TypeRules),
-    enclosing: &mut Vec<MessageDescriptor>,
-    budget: &mut Budget,
-) -> Result<DataType, String> {
-    budget.spend(1)?;
+    walk: &mut TypeWalk<MessageDescriptor>,
+) -> DataType {
+    walk.count();
     let single = match field.kind() {
         Kind::Message(entry) if field.is_map() => {
-            let key = field_type((&entry.map_entry_key_field(), rules), enclosing, budget)?;
-            return Ok(DataType::Map(
+            let key = field_type((&entry.map_entry_key_field(), rules), walk);
+            return DataType::Map(
                 key.into(),
-                field_type((&entry.map_entry_value_field(), rules), enclosing, budget)?.into(),
-            ));
+                field_type((&entry.map_entry_value_field(), rules), walk).into(),
+            );
         }
         Kind::Message(message) => match common_types::declared_decimal(field) {
             Some(decimal) if rules == TypeRules::Extended => decimal,
-            _ => message_type((&message, rules), enclosing, budget)?,
+            _ => message_type((&message, rules), walk),
         },
         Kind::Bool => DataType::Boolean,
         Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => DataType::Int,
@@ -91,11 +77,11 @@ fn field_type(
         Kind::String | Kind::Enum(_) => DataType::String,
         Kind::Bytes => DataType::Binary,
     };
-    Ok(if field.is_list() {
+    if field.is_list() {
         DataType::List(single.into())
     } else {
         single
-    })
+    }
 }
 
 pub(super) fn message_value(
