@@ -25,6 +25,7 @@ fn rules(choice: u8) -> CheckRules {
     CheckRules {
         max_message_bytes: LIMIT_BYTES,
         max_decompressed_bytes: LIMIT_BYTES,
+        decompressed_batch_bytes_max: LIMIT_BYTES << 4,
         timestamp_type: if choice & 1 == 0 {
             TimestampType::CreateTime
         } else {

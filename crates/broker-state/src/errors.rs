@@ -37,6 +37,7 @@ impl PartitionProduceError {
             CheckError::NotOneBatch(_)
             | CheckError::InvalidRecord(_)
             | CheckError::DecompressedTooLarge { .. }
+            | CheckError::DecompressedBatchTooLarge { .. }
             | CheckError::CorruptRecords(_)
             | CheckError::InvalidRecords(_) => ErrorCode::InvalidRecord,
             CheckError::TooLarge { .. } => ErrorCode::MessageTooLarge,
@@ -52,6 +53,7 @@ impl PartitionProduceError {
         let log_start_offset = match &error {
             CheckError::InvalidRecord(_)
             | CheckError::DecompressedTooLarge { .. }
+            | CheckError::DecompressedBatchTooLarge { .. }
             | CheckError::CorruptRecords(_)
             | CheckError::ConflictInBatch { .. }
             | CheckError::InvalidTimestamps(_)

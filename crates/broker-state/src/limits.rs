@@ -170,6 +170,9 @@ pub const TOPOLOGY_DESCRIPTIONS_BYTES_MAX: usize = 16 << 20;
 /// The estimated memory of the schemas that are kept parsed.
 pub const PARSED_SCHEMAS_BYTES_MAX: usize = 128 << 20;
 
+/// The estimated memory for parsing a new Protobuf schema. It shrinks under a memory limit.
+pub const PROTOBUF_PARSING_BYTES_MAX: usize = 256 << 20;
+
 /// What one schema may refer to, also by way of others.
 pub const REFERENCED_SCHEMAS_MAX: usize = 500;
 pub const REFERENCED_BYTES_MAX: usize = 8 << 20;
@@ -179,6 +182,9 @@ pub const REGISTRY_JOBS_MAX: usize = 2;
 pub const VALIDATION_JOBS_MAX: usize = 4;
 /// Of those that validate, the threads that work on a record of more than [`VALIDATED_AT_ONCE_BYTES_MAX`].
 pub const LARGE_VALIDATION_JOBS_MAX: usize = 2;
+
+/// A batch that is larger when it is decompressed is not checked on a network thread.
+pub const CHECKED_AT_ONCE_BYTES_MAX: usize = 4 << 20;
 
 /// The keys, or the values, of a batch that are checked against their schemas on a network thread.
 pub const VALIDATED_AT_ONCE_BYTES_MAX: usize = 256 << 10;

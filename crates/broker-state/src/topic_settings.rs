@@ -94,6 +94,7 @@ impl TopicSettings {
         CheckRules {
             max_message_bytes: bytes(config.max_message_bytes),
             max_decompressed_bytes: bytes(config.max_decompressed_message_bytes),
+            decompressed_batch_bytes_max: ottla_protocol::records::DECOMPRESSED_BYTES_MAX,
             timestamp_type: timestamp_type(config.message_timestamp_type),
             timestamp_before_max_ms: config.message_timestamp_before_max_ms,
             timestamp_after_max_ms: config.message_timestamp_after_max_ms,
@@ -106,6 +107,13 @@ impl TopicSettings {
                 expected_offsets: config.expected_offsets,
             },
         }
+    }
+
+    /// Whether a feature of the topic holds whole records in the broker, so that producers must keep to the readers' limit.
+    pub fn reads_records(&self) -> bool {
+        let config = &self.config;
+        let validates = config.key_schema.is_some() || config.value_schema.is_some();
+        validates || self.has_commands() || config.key_index != KeyIndex::None
     }
 
     /// `None` if the topic is not a waiting topic.

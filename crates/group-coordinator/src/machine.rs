@@ -111,6 +111,11 @@ pub enum GroupReply {
     JoinGroup(Result<JoinedGroup, JoinGroupError>),
     /// Sent when the leader has assigned, which may take as long as the rebalance timeout.
     SyncGroup(Result<SyncedGroup, ErrorCode>),
+    /// For the SyncGroup of the leader: the members and their assignments do not fit in a record.
+    OversizedGroup {
+        size_bytes: usize,
+        bytes_max: usize,
+    },
     Heartbeat(Result<(), ErrorCode>),
     /// One result for each member, in the order of the request.
     LeaveGroup(Result<Vec<LeaveMemberResult>, ErrorCode>),

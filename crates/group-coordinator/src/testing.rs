@@ -169,6 +169,7 @@ impl GroupCoordinatorHarness {
     pub(crate) fn execute_sync(&mut self, sync: SyncGroup) -> Result<SyncedGroup, ErrorCode> {
         match self.execute(GroupInput::SyncGroup(sync)) {
             GroupReply::SyncGroup(reply) => reply,
+            GroupReply::OversizedGroup { .. } => Err(ErrorCode::UnknownServerError),
             other => panic!("{other:?}"),
         }
     }

@@ -14,8 +14,9 @@ use crate::header::{RequestHeader, write_response_header};
 use crate::messages::Encodable;
 
 pub(crate) mod types {
-    //! The type of each variant of [`super::Response`]: kafka-protocol's, except for Fetch.
+    //! The type of each variant of [`super::Response`]: kafka-protocol's, except for Fetch and DescribeConfigs.
     pub(crate) use crate::fetch::FetchResponse;
+    pub(crate) use crate::messages::DescribedConfigs as DescribeConfigsResponse;
     pub(crate) use crate::messages::{
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AlterClientQuotasResponse, AlterConfigsResponse, AlterPartitionReassignmentsResponse,
@@ -25,9 +26,9 @@ pub(crate) mod types {
         CreatePartitionsResponse, CreateTopicsResponse, DeleteAclsResponse, DeleteGroupsResponse,
         DeleteRecordsResponse, DeleteShareGroupOffsetsResponse, DeleteShareGroupStateResponse,
         DeleteTopicsResponse, DescribeAclsResponse, DescribeClientQuotasResponse,
-        DescribeClusterResponse, DescribeConfigsResponse, DescribeDelegationTokenResponse,
-        DescribeGroupsResponse, DescribeLogDirsResponse, DescribeProducersResponse,
-        DescribeQuorumResponse, DescribeShareGroupOffsetsResponse, DescribeTopicPartitionsResponse,
+        DescribeClusterResponse, DescribeDelegationTokenResponse, DescribeGroupsResponse,
+        DescribeLogDirsResponse, DescribeProducersResponse, DescribeQuorumResponse,
+        DescribeShareGroupOffsetsResponse, DescribeTopicPartitionsResponse,
         DescribeTransactionsResponse, DescribeUserScramCredentialsResponse, ElectLeadersResponse,
         EndTxnResponse, ExpireDelegationTokenResponse, FindCoordinatorResponse,
         GetTelemetrySubscriptionsResponse, HeartbeatResponse, IncrementalAlterConfigsResponse,

@@ -49,6 +49,14 @@ macro_rules! define_each_error {
 }
 for_each_api!(define_each_error);
 
+/// A client decodes this type, while a broker builds another one.
+impl ErrorCodes for crate::messages::DescribeConfigsResponse {
+    fn for_each_error(&self, on_error: impl FnMut(i16)) {
+        let codes = self.results.iter().map(|it| it.error_code);
+        codes.filter(|it| *it != 0).for_each(on_error);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

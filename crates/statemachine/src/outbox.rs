@@ -62,6 +62,11 @@ impl<M: StateMachine> Outbox<M> {
             && size_bytes <= self.limits.size_bytes_max
     }
 
+    /// The largest size of a step's records.
+    pub fn size_bytes_max(&self) -> usize {
+        self.limits.size_bytes_max
+    }
+
     /// The offset of the next record in this step's batch.
     pub fn next_offset(&self) -> Offset {
         self.base.plus(self.records.len())

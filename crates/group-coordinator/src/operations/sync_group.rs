@@ -100,7 +100,7 @@ impl OperationContext<'_> {
                 self.await_reply(member_id, AwaitedReply::Sync(ticket));
                 self.mark_synced(member_id);
                 if self.group.is_leader(member_id) {
-                    self.assign(assignments);
+                    self.assign(member_id, assignments);
                 }
             }
             GroupPhase::Stable => {
@@ -121,7 +121,7 @@ impl OperationContext<'_> {
     /// Stores the leader's assignment: members that it does not name get an empty one, and member
     /// ids that are not in the group are ignored. If the assignment is too large for the log, all
     /// waiting members get an error and a new rebalance starts.
-    fn assign(&mut self, assignments: Vec<MemberAssignment>) {
+    fn assign(&mut self, leader_id: &str, assignments: Vec<MemberAssignment>) {
         let mut named: BTreeMap<String, Bytes> = BTreeMap::new();
         for MemberAssignment {
             member_id,
@@ -140,6 +140,14 @@ impl OperationContext<'_> {
             self.transition_to(GroupPhase::Stable);
             self.reply_to_syncs(None);
         } else {
+            if let Some(leader) = self.group.members.get_mut(leader_id) {
+                leader.awaited_reply = AwaitedReply::Nothing;
+            }
+            self.out.reply(GroupReply::OversizedGroup {
+                size_bytes: record.size_bytes_max(),
+                bytes_max: self.out.size_bytes_max(),
+            });
+            self.restart_session(leader_id);
             self.clear_assignments(ErrorCode::UnknownServerError);
             self.prepare_rebalance();
         }

@@ -177,6 +177,30 @@ mod tests {
     }
 
     #[test]
+    fn a_principal_cannot_have_too_many_tokens() {
+        let mut image = created();
+        let token = DelegationToken::clone(image.delegation_tokens().next().unwrap().1);
+        let create = |image: &MetadataImage| {
+            let (id, token) = ("last".to_owned(), token.clone());
+            CreateDelegationToken {
+                id,
+                token,
+                secret: SECRET,
+            }
+            .decide(image, |_| true)
+        };
+        for number in 1..TOKENS_PER_PRINCIPAL_MAX {
+            assert!(number < TOKENS_PER_PRINCIPAL_MAX - 1 || create(&image).is_ok());
+            let (id, token) = (number.to_string(), token.clone());
+            image.apply(&MetadataRecord::DelegationToken(DelegationTokenRecord {
+                id,
+                token,
+            }));
+        }
+        assert_eq!(create(&image).unwrap_err().code, ErrorCode::PolicyViolation);
+    }
+
+    #[test]
     fn expired_tokens_are_deleted() {
         let mut image = created();
         assert_eq!(DeleteExpiredTokens { now_ms: 100 }.decide(&image), []);

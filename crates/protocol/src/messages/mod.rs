@@ -22,6 +22,7 @@ pub mod api_versions;
 mod declare;
 pub mod delete_groups;
 pub mod describe_log_dirs;
+mod described_configs;
 mod encoding;
 pub mod list_offsets;
 mod newest_version;
@@ -42,6 +43,7 @@ pub use add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 pub use api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 pub use delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 pub use describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+pub use described_configs::DescribedConfigs;
 pub use kafka_protocol::messages::{
     BrokerId, GroupId, ProducerId, TopicName, TransactionalId,
     add_offsets_to_txn_request::{self, AddOffsetsToTxnRequest},

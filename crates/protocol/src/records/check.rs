@@ -27,6 +27,8 @@ pub struct CheckRules {
     pub max_message_bytes: usize,
     /// `max.decompressed.message.bytes`: the maximum size of a record in a compressed batch.
     pub max_decompressed_bytes: usize,
+    /// The same for a whole batch. It is at most [`DECOMPRESSED_BYTES_MAX`].
+    pub decompressed_batch_bytes_max: usize,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -72,9 +74,15 @@ pub enum CheckError {
         size_bytes: usize,
         limit_bytes: usize,
     },
-    /// A decompressed record exceeds `max.decompressed.message.bytes`.
-    #[error("a decompressed record is larger than max.decompressed.message.bytes={limit_bytes}")]
+    #[error(
+        "a decompressed record exceeds the limit of {limit_bytes} bytes, which is set by max.decompressed.message.bytes, or \
+         by ottla.reader.record.bytes.max if the topic has a key index, delays, expected offsets or schema validation"
+    )]
     DecompressedTooLarge { limit_bytes: usize },
+    #[error(
+        "the batch exceeds the limit of {limit_bytes} bytes when it is decompressed: lower the producer's batch.size"
+    )]
+    DecompressedBatchTooLarge { limit_bytes: usize },
     /// Invalid CRC or length.
     #[error(transparent)]
     Corrupt(BatchError),
@@ -111,7 +119,7 @@ fn first_reason(errors: &[RecordError]) -> String {
 
 /// The maximum decompressed size of a batch, which is more than a client can handle. A small batch that
 /// decompresses for minutes is malicious or corrupt.
-const DECOMPRESSED_BYTES_MAX: u64 = 1 << 31;
+pub const DECOMPRESSED_BYTES_MAX: usize = 1 << 31;
 /// The maximum number of rejected records in a response.
 pub const RECORD_ERRORS_MAX: usize = 100;
 
@@ -236,8 +244,13 @@ pub(super) fn check_records(
     let reader = codec
         .reader(&batch.payload[..])
         .map_err(|source| CheckError::CorruptRecords(codec.corrupt(source).to_string()))?;
-    let mut reader = Read::take(reader, DECOMPRESSED_BYTES_MAX);
-    scan(&mut reader, rules.max_decompressed_bytes, batch, rules)
+    let limit_bytes = rules.decompressed_batch_bytes_max;
+    let mut reader = Read::take(reader, limit_bytes as u64 + 1);
+    let summary = scan(&mut reader, rules.max_decompressed_bytes, batch, rules);
+    if reader.limit() == 0 {
+        return Err(CheckError::DecompressedBatchTooLarge { limit_bytes });
+    }
+    summary
 }
 
 fn scan(

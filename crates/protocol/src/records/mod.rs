@@ -31,7 +31,10 @@ mod zstd_reader;
 pub use attributes::{Attributes, TimestampType};
 pub use batch::{Batch, BatchError, Batches};
 pub use builder::{BatchBuilder, ProducerStamp};
-pub use check::{CheckError, CheckRules, CheckedBatch, RECORD_ERRORS_MAX, RecordError, check};
+pub use check::{
+    CheckError, CheckRules, CheckedBatch, DECOMPRESSED_BYTES_MAX, RECORD_ERRORS_MAX, RecordError,
+    check,
+};
 pub use compression::{Compression, CompressionError, compress, decompress};
 pub use header::{BatchHeader, HEADER_LEN, MAGIC, NO_PRODUCER_ID, NO_SEQUENCE};
 pub use marker::EndTransactionMarker;

@@ -108,6 +108,7 @@ mod tests {
         let rules = CheckRules {
             max_message_bytes: 1000,
             max_decompressed_bytes: 1000,
+            decompressed_batch_bytes_max: 1 << 20,
             timestamp_type: TimestampType::CreateTime,
             timestamp_before_max_ms: i64::MAX,
             timestamp_after_max_ms: i64::MAX,

@@ -23,6 +23,7 @@ fn rules() -> CheckRules {
     CheckRules {
         max_message_bytes: LIMIT_BYTES,
         max_decompressed_bytes: LIMIT_BYTES,
+        decompressed_batch_bytes_max: ottla_protocol::records::DECOMPRESSED_BYTES_MAX,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: i64::MAX,

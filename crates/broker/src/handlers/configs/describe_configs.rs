@@ -12,7 +12,7 @@ use ottla_protocol::extensions::job_definition::{TABLE_VIEW, WORKER_LOG};
 use ottla_protocol::extensions::tenants::{STATUS, TOPIC_DEFAULTS};
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResult;
-use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use ottla_protocol::messages::{DescribeConfigsRequest, DescribedConfigs};
 
 use super::entries::{self, ConfigEntries, EntryOptions};
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
@@ -27,12 +27,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
         .iter()
         .map(|resource| ConfigurableResource::from_code(resource.resource_type))
         .collect();
-    let response = DescribeConfigsResponse::default();
     let Some(kinds) = kinds else {
         let failure = ConfigFailure::invalid("unexpected resource type");
         let results = request.resources.into_iter();
         let results = results.map(|one| result_of(one, Err(failure.clone())));
-        return Access::open(Open::Rejection).now(response.with_results(results.collect()));
+        return Access::open(Open::Rejection).now(DescribedConfigs::new(results, call.version()));
     };
     let resources = request.resources.into_iter().zip(kinds);
     let (access, resources) = call.authorize_each(resources, |(resource, kind)| {
@@ -67,7 +66,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
         });
         result_of(resource, entries)
     });
-    access.now(response.with_results(results.collect()))
+    access.now(DescribedConfigs::new(results, call.version()))
 }
 
 fn result_of(

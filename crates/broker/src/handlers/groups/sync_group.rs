@@ -35,13 +35,24 @@ pub(crate) fn handle(call: RequestContext<'_>, request: SyncGroupRequest) -> Rep
         .groups
         .coordinators
         .submit(&group_id, input, |reply| match reply {
-            Decision::SyncGroup(result) => Some(result),
+            Decision::SyncGroup(result) => Some(Ok(result)),
+            Decision::OversizedGroup {
+                size_bytes,
+                bytes_max,
+            } => Some(Err((size_bytes, bytes_max))),
             _ => None,
         });
     access.later(async move {
         match decision.await {
-            Ok(Ok(member)) => synced(member),
-            Ok(Err(code)) | Err(code) => rejected(code),
+            Ok(Ok(Ok(member))) => synced(member),
+            Ok(Ok(Err(code))) | Err(code) => rejected(code),
+            Ok(Err((size_bytes, bytes_max))) => {
+                tracing::warn!(
+                    group = group_id, size_bytes, bytes_max,
+                    "A group cannot complete its rebalance, because the metadata and assignments of its members are too large"
+                );
+                rejected(ErrorCode::UnknownServerError)
+            }
         }
     })
 }

@@ -8,6 +8,7 @@ pub mod fetch;
 mod growth;
 mod hints;
 pub mod init_producer_id;
+mod intake;
 pub mod list_offsets;
 mod mirror;
 pub mod offset_for_leader_epoch;

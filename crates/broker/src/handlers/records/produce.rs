@@ -22,23 +22,21 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
 use ottla_network::server::{ProducedPartition, ResponseAction};
 use ottla_platform::seed::HashSet;
-use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use ottla_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes};
-use ottla_protocol::records::{CheckError, check};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{AppendError, AppendedBatch};
 use ottla_storage::{Rejection, submit_together};
 use smallvec::SmallVec;
 use tokio::time::{Instant, timeout_at};
 
+use super::intake::check_and_propose;
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
-use super::validation::validate_and_propose;
-use super::{commands, growth, hints, mirror, restore, storage_limit};
+use super::{growth, hints, mirror};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -48,8 +46,6 @@ const FIRST_WITH_LEADERS: i16 = 10;
 const ACKS_ALL: i16 = -1;
 /// First version with error messages and the errors of single records.
 const FIRST_WITH_RECORD_ERRORS: i16 = 8;
-/// First version whose clients may use zstd.
-const FIRST_WITH_ZSTD: i16 = 7;
 /// Client id of Kafka's admin tools; they may write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
@@ -165,7 +161,7 @@ struct ProposedBatch {
     more_replicas: Option<ReplicationWait>,
     /// Returned with a rejection.
     log_start_offset: Offset,
-    /// For a batch with expected offsets: the broker that counts its rejection.
+    /// For a topic that can have expected offsets: the broker that counts its rejection.
     conditional: Option<Arc<BrokerContext>>,
 }
 
@@ -365,22 +361,8 @@ fn propose(
         _ => None,
     };
     let records = data.records.unwrap_or_default();
-    let rules = replica.settings.check_rules(
-        call.broker.clock.now_ms(),
-        call.version() >= FIRST_WITH_ZSTD,
-    );
     let log_start_offset = replica.partition.watermarks().log_start_offset;
-    if replica.settings.is_restoring() {
-        storage_limit::check_owners(call, request_rules.image, &topic.name)?;
-        let sent = PendingAppend::Proposed(restore::propose(&replica, records, &rules)?);
-        return Ok(ProposedBatch {
-            sent,
-            more_replicas,
-            log_start_offset,
-            conditional: None,
-        });
-    }
-    let mut target = AppendTarget {
+    let target = AppendTarget {
         call,
         topic,
         number: data.index,
@@ -388,45 +370,14 @@ fn propose(
         transactional_id: request_rules.transactional_id.as_deref(),
         expected: None,
     };
-    let mut checked = check(records.clone(), &rules);
-    if replica.settings.has_commands() {
-        let carried_out =
-            checked.and_then(|it| commands::carry_out(&target, &replica.settings, it));
-        checked = carried_out.map(|(batch, expected)| {
-            target.expected = expected;
-            batch
-        });
-    }
-    let batch = checked.map_err(|error| {
-        // A corrupt batch has no trustworthy fields.
-        if !matches!(error, CheckError::Corrupt(_)) {
-            target.record_rejected(&records);
-        }
-        PartitionProduceError::from_check_error(error, log_start_offset)
-    })?;
-    if batch.batch().size_bytes() > replica.settings.segment_bytes() {
-        return Err(ErrorCode::RecordListTooLarge.into());
-    }
-    if is_job_producer(batch.batch().header.producer_id) && !call.peer.is_job {
-        return Err(ErrorCode::InvalidProducerIdMapping.into());
-    }
-    storage_limit::check_room(
-        call,
-        request_rules.image,
-        &topic.name,
-        batch.batch(),
-        &rules,
-    )?;
-    let conditional = target.expected.is_some().then(|| Arc::clone(call.broker));
-    let sent = match replica.settings.schema_validation(&topic.name) {
-        None => target.propose(batch)?,
-        Some(validation) => validate_and_propose(target, validation, batch)?,
-    };
     Ok(ProposedBatch {
-        sent,
+        sent: check_and_propose(target, &replica, request_rules.image, records)?,
         more_replicas,
         log_start_offset,
-        conditional,
+        conditional: replica
+            .settings
+            .has_commands()
+            .then(|| Arc::clone(call.broker)),
     })
 }
 

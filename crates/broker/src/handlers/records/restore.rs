@@ -1,32 +1,37 @@
 //! Appends the batches of `ottla restore` at the offsets that they have in the backup.
 
-use bytes::Bytes;
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::partitions::OpenReplica;
-use ottla_protocol::records::CheckRules;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::records::CheckedBatch;
 use ottla_protocol::records::restored::{self, RESTORING};
-use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::AppendTicket;
 use ottla_storage::AppendCondition;
+
+fn rejected(code: ErrorCode, message: String) -> PartitionProduceError {
+    PartitionProduceError {
+        message: Some(message),
+        ..code.into()
+    }
+}
+
+/// # Errors
+/// The records come from an ordinary producer.
+pub(super) fn check_origin(records: &[u8]) -> Result<(), PartitionProduceError> {
+    if restored::is_of_restore(records) {
+        return Ok(());
+    }
+    let text = format!(
+        "the topic is being restored: wait for `ottla restore`, or finish it with --resume, or remove the config {RESTORING}"
+    );
+    Err(rejected(ErrorCode::PolicyViolation, text))
+}
 
 /// Returns the ticket of the last batch, which is appended only if all before it are.
 pub(super) fn propose(
     replica: &OpenReplica,
-    records: Bytes,
-    rules: &CheckRules,
+    batches: Vec<CheckedBatch>,
 ) -> Result<AppendTicket, PartitionProduceError> {
-    let rejected = |code: ErrorCode, message| PartitionProduceError {
-        message: Some(message),
-        ..code.into()
-    };
-    if !restored::is_of_restore(&records) {
-        let text = format!(
-            "the topic is being restored: wait for `ottla restore`, or finish it with --resume, or remove the config {RESTORING}"
-        );
-        return Err(rejected(ErrorCode::PolicyViolation, text));
-    }
-    let batches = restored::check(records, rules)
-        .map_err(|it| PartitionProduceError::from_check_error(it, Offset::NONE))?;
     let end = replica.partition.log().state().log_end_offset;
     if batches
         .iter()

@@ -30,7 +30,7 @@ pub(super) enum PendingAppend {
     Proposed(AppendTicket),
     /// The transaction is being verified by its coordinator.
     Verifying(oneshot::Receiver<Result<AppendTicket, ErrorCode>>),
-    /// The future checks its schemas or looks up its keys, and then proposes it.
+    /// The future checks its records or its schemas, or looks up its keys, and then proposes it.
     Validating(BoxFuture<'static, Result<PendingAppend, PartitionProduceError>>),
 }
 

@@ -8,6 +8,7 @@ fn rules() -> CheckRules {
     CheckRules {
         max_message_bytes: 1_048_588,
         max_decompressed_bytes: 1 << 20,
+        decompressed_batch_bytes_max: 1 << 30,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
