@@ -33,6 +33,7 @@ const SUITES: &[NamedSuite] = &[
     ("security", product::security::suite),
     ("kerberos", product::kerberos::suite),
     ("monitoring", product::monitoring::suite),
+    ("limits", product::limits::suite),
     ("machine", product::machine::suite),
     ("registry", product::registry::suite),
     ("tenants", product::tenants::suite),

@@ -13,6 +13,7 @@ pub(crate) mod growth;
 pub(crate) mod jobs;
 pub(crate) mod kerberos;
 pub(crate) mod lifecycle;
+pub(crate) mod limits;
 pub(crate) mod lookups;
 pub(crate) mod machine;
 pub(crate) mod manual;

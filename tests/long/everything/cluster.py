@@ -6,8 +6,7 @@ from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
-import confinement
-from common import records
+from common import confinement, records
 from common.lab import QUICK_START, CannotRun, CheckFailed, Lab, free_port, kill, require, until
 
 ADMIN = "admin"

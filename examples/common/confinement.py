@@ -14,7 +14,7 @@ MEMORY_MIB = 512
 def run(*command: str | Path) -> None:
     finished = subprocess.run(command, capture_output=True, text=True, check=False)
     if finished.returncode != 0:
-        raise CannotRun(f"{command[0]} has failed, and --confined needs root: {finished.stderr.strip()}")
+        raise CannotRun(f"{command[0]} has failed, and confinement needs root: {finished.stderr.strip()}")
 
 
 def mount_disk(cleanup: contextlib.ExitStack, directory: Path) -> None:
@@ -26,20 +26,20 @@ def mount_disk(cleanup: contextlib.ExitStack, directory: Path) -> None:
     cleanup.callback(run, "umount", directory)
 
 
-def limit_memory(cleanup: contextlib.ExitStack, name: str) -> list[str]:
+def limit_memory(cleanup: contextlib.ExitStack, name: str, memory_mib: int = MEMORY_MIB) -> list[str]:
     """Creates a control group below that of this process, and returns the words that start a command in it."""
     lines = (it.split(":", 2) for it in Path("/proc/self/cgroup").read_text().splitlines())
     own = next((path for _, controllers, path in lines if "memory" in controllers.split(",")), None)
     if own is None:
-        raise CannotRun("--confined needs the memory controller of cgroup v1")
+        raise CannotRun("confinement needs the memory controller of cgroup v1")
     group = Path(f"/sys/fs/cgroup/memory{own}/ottla-{os.getpid()}-{name}")
     group.mkdir()
     cleanup.callback(group.rmdir)
-    (group / "memory.limit_in_bytes").write_text(str(MEMORY_MIB << 20))
+    (group / "memory.limit_in_bytes").write_text(str(memory_mib << 20))
 
     def report() -> None:
         peak_mib = int((group / "memory.max_usage_in_bytes").read_text()) >> 20
-        say(f"{name} has used at most {peak_mib} of {MEMORY_MIB} MiB, including its page cache.")
+        say(f"{name} has used at most {peak_mib} of {memory_mib} MiB, including its page cache.")
 
     cleanup.callback(report)
     return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
