@@ -9,6 +9,10 @@
 //! When several new records fail in a row, the endpoint counts as *down*, and gets one request at a time. The newest record
 //! goes first, because it is the least likely to share the fault of those that have failed. `Retry-After` applies to the
 //! record that has received it, and to all records while the endpoint is down.
+//!
+//! Slow records must not take all requests, so a quarter of them is a *reserve*. The oldest records get it only as far as
+//! quick responses have earned that. When nothing has started for a while, the newest record *overtakes* the others, unless a
+//! newer one is still being sent. A backlog of slow records thus takes only one request of the reserve.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +35,10 @@ const NEW_RECORD_PAUSE_MS_MAX: u64 = 1_000;
 const ANSWERED_PAUSE_MS_MAX: u64 = 20;
 /// If all permitted requests have been running for this long, one more may start, so that slow records do not delay others.
 const SLOW_REQUEST_MS: u64 = 250;
+/// One part in this many of the requests is the reserve.
+const RESERVED_PART: usize = 4;
+/// A response within this time earns the use of the reserve.
+const QUICK_MS: u64 = 2_000;
 /// A record that blocks its partition is a suspect after this many failures, by when other keys have been tried.
 const BLOCKING_FAULTS: u32 = 4;
 const HOUR_MS: u64 = 3_600_000;
@@ -58,8 +66,11 @@ struct HeldRecord<T> {
     successes_before: u64,
     /// The share group delivers no more records of its partition until it has left.
     is_blocking: bool,
-    /// The number of its latest request.
+    arrival: u64,
+    /// The number of its latest request, and when that has started.
     request_number: u64,
+    started_ms: u64,
+    has_overtaken: bool,
     faults: u32,
     /// When it first failed, and how many requests had been started by then.
     first_fault: Option<(u64, u64)>,
@@ -84,6 +95,12 @@ pub struct PushWindow<T> {
     new: BTreeSet<(u64, HeldKey)>,
     /// The records that have failed and are not being sent, by the time from which they may be.
     failed: BTreeSet<(u64, HeldKey)>,
+    /// The arrivals of the records that are being sent for the first time.
+    first_requests: BTreeSet<u64>,
+    /// How many requests of the reserve the oldest records may start.
+    earned: usize,
+    /// A record has overtaken others, and none of those has had a quick response since.
+    is_stalled: bool,
     /// The number and the size of the records that have failed, and how many of them are being sent.
     failed_count: usize,
     failed_bytes: usize,
@@ -107,6 +124,9 @@ impl<T> Default for PushWindow<T> {
             bytes: 0,
             new: BTreeSet::new(),
             failed: BTreeSet::new(),
+            first_requests: BTreeSet::new(),
+            earned: 0,
+            is_stalled: false,
             failed_count: 0,
             failed_bytes: 0,
             retrying: 0,
@@ -163,14 +183,18 @@ impl<T: Clone> PushWindow<T> {
         self.held.len() - self.new.len() - self.failed.len()
     }
 
-    /// How many records to acquire. It is 0 until many fit, because each fetch reads whole batches.
+    /// How many records to acquire. Unless slow records hold up the others, it is 0 until many fit, because each fetch reads
+    /// whole batches.
     pub fn room(&self) -> usize {
-        let is_low = self.held.len() <= HELD_RECORDS_MAX / 2 && self.bytes < HELD_BYTES_MAX;
-        if is_low {
-            HELD_RECORDS_MAX - self.held.len()
+        if !self.is_full() || self.is_stalled && self.bytes < HELD_BYTES_MAX {
+            HELD_RECORDS_MAX.saturating_sub(self.held.len())
         } else {
             0
         }
+    }
+
+    fn is_full(&self) -> bool {
+        self.held.len() > HELD_RECORDS_MAX / 2 || self.bytes >= HELD_BYTES_MAX
     }
 
     /// A record that is acquired again, because its lock has expired, keeps its place.
@@ -192,7 +216,10 @@ impl<T: Clone> PushWindow<T> {
                 is_redelivered,
                 successes_before: self.successes,
                 is_blocking: false,
+                arrival: self.arrivals,
                 request_number: 0,
+                started_ms: 0,
+                has_overtaken: false,
                 faults: 0,
                 first_fault: None,
             }
@@ -210,6 +237,7 @@ impl<T: Clone> PushWindow<T> {
     pub fn clear(&mut self) {
         (self.held, self.new, self.failed, self.bytes) = Default::default();
         (self.failed_count, self.failed_bytes, self.retrying) = (0, 0, 0);
+        (self.first_requests, self.earned, self.is_stalled) = Default::default();
     }
 
     /// Forgets the state of the endpoint, whose URL or credentials have changed.
@@ -223,42 +251,69 @@ impl<T: Clone> PushWindow<T> {
         self.starts_ms(concurrency).into_iter().flatten().min()
     }
 
-    /// When a new record can be sent, and when one that has failed. The latter take at most half of the requests.
-    fn starts_ms(&self, concurrency: usize) -> [Option<u64>; 2] {
-        let limit = self.limit.min(concurrency);
-        if self.sending() >= limit {
-            let may_exceed =
-                self.sending() < concurrency && self.health.down.is_none() && !self.new.is_empty();
-            let start_ms = self.extra_request_ms.filter(|_| may_exceed);
-            return [start_ms.map(|it| it.max(self.health.ready_ms(true))), None];
+    /// When the oldest new record can be sent, when one that has failed, and when the newest can overtake. Those that have failed
+    /// take at most half of the requests.
+    fn starts_ms(&self, concurrency: usize) -> [Option<u64>; 3] {
+        let (sending, reserve) = (self.sending(), concurrency / RESERVED_PART);
+        let permitted = concurrency - if self.earned > 0 { 0 } else { reserve };
+        let limit = self.limit.min(permitted);
+        if sending >= limit {
+            let is_up = self.health.down.is_none();
+            let extra_ms = self.extra_request_ms.filter(|_| !self.new.is_empty());
+            let extra_ms = extra_ms.map(|it| it.max(self.health.ready_ms(true)));
+            let may_overtake = reserve > 0
+                && sending < concurrency
+                && self.new.last().map(|it| &it.0) > self.first_requests.last();
+            return [
+                extra_ms.filter(|_| is_up && sending < permitted),
+                None,
+                extra_ms.filter(|_| may_overtake),
+            ];
         }
         let may_retry = self.retrying < limit.div_ceil(2);
         let retry = self.failed.first().filter(|_| may_retry);
         // Its failure makes room for new records, so it waits no longer than they would.
-        let hides_new = self.health.is_answering && self.room() == 0;
+        let hides_new = self.health.is_answering && self.is_full();
         [
             self.new.first().map(|_| self.health.ready_ms(true)),
             retry.map(|it| it.0.max(self.health.ready_ms(hides_new))),
+            None,
         ]
     }
 
     /// Returns a record to send now. [`finish`](Self::finish) must follow.
     pub fn start(&mut self, concurrency: usize, now_ms: u64) -> Option<(HeldKey, T)> {
         let is_due = |start_ms: Option<u64>| start_ms.is_some_and(|it| it <= now_ms);
-        let (_, key) = match self.starts_ms(concurrency).map(is_due) {
-            [true, _] if self.health.down.is_some() => self.new.pop_last()?,
+        let [oldest, failed, overtakes] = self.starts_ms(concurrency).map(is_due);
+        let (arrival, key) = if overtakes || oldest && self.health.down.is_some() {
+            self.new.pop_last()?
+        } else if failed && (!oldest || self.health.new_failures == 0) {
             // A new record goes first until one has succeeded, because only that can make the others suspects.
-            [has_new, true] if !has_new || self.health.new_failures == 0 => {
-                self.retrying += 1;
-                self.failed.pop_first()?
-            }
-            [true, _] => self.new.pop_first()?,
-            [false, _] => return None,
+            self.retrying += 1;
+            self.failed.pop_first()?
+        } else if oldest {
+            self.new.pop_first()?
+        } else {
+            return None;
         };
+        let reserve = concurrency / RESERVED_PART;
+        let takes_reserve = !overtakes && self.sending() > concurrency - reserve;
+        self.earned = self
+            .earned
+            .min(reserve)
+            .saturating_sub(takes_reserve.into());
+        self.earned *= usize::from(!self.new.is_empty());
+        self.is_stalled |= overtakes;
         self.requests += 1;
         self.extra_request_ms = self.extra_request_ms.map(|_| now_ms + SLOW_REQUEST_MS);
         let record = self.held.get_mut(&key)?;
-        record.request_number = self.requests;
+        (
+            record.request_number,
+            record.started_ms,
+            record.has_overtaken,
+        ) = (self.requests, now_ms, overtakes);
+        self.first_requests
+            .extend((!record.has_failed()).then_some(arrival));
         Some((key, record.request.clone()))
     }
 
@@ -274,6 +329,15 @@ impl<T: Clone> PushWindow<T> {
         };
         let (has_failed_before, number) = (record.has_failed(), record.request_number);
         self.retrying -= usize::from(has_failed_before);
+        if !has_failed_before {
+            self.first_requests.remove(&record.arrival);
+        }
+        let is_quick = outcome == PushOutcome::Accepted && now_ms <= record.started_ms + QUICK_MS;
+        if is_quick && record.has_overtaken {
+            self.extra_request_ms = self.extra_request_ms.map(|_| now_ms);
+        } else if is_quick && !self.new.is_empty() {
+            (self.earned, self.is_stalled) = (self.earned + 2, false);
+        }
         let verdict = match outcome {
             PushOutcome::Accepted => {
                 self.note_success(number);
@@ -290,7 +354,7 @@ impl<T: Clone> PushWindow<T> {
         let mut leaving = Vec::from_iter(verdict.map(|it| (key, it)));
         leaving.iter().for_each(|it| self.remove(it.0));
         let may_accept_others = outcome.may_be_of_record() || outcome.retry_after_ms() == Some(0);
-        if may_accept_others && self.health.down.is_some() && self.room() == 0 {
+        if may_accept_others && self.health.down.is_some() && self.is_full() {
             leaving.extend(
                 self.make_room()
                     .into_iter()
@@ -378,7 +442,7 @@ impl<T: Clone> PushWindow<T> {
     fn make_room(&mut self) -> Vec<HeldKey> {
         let mut keys = Vec::from_iter(std::mem::take(&mut self.failed).into_iter().map(|it| it.1));
         keys.iter().for_each(|it| self.remove(*it));
-        while self.room() == 0
+        while self.is_full()
             && let Some((_, key)) = self.new.pop_first()
         {
             self.remove(key);

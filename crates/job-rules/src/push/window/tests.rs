@@ -170,7 +170,67 @@ fn slow_requests_do_not_keep_others_from_starting() {
     let started = (0..100).filter(|it| window.start(CONCURRENCY, it * 100).is_some());
     assert_eq!(started.take(3).last(), Some(6));
     (7..100).for_each(|it| _ = window.start(CONCURRENCY, it * 100));
-    assert_eq!(window.sending(), CONCURRENCY);
+    assert_eq!(window.sending(), CONCURRENCY - CONCURRENCY / RESERVED_PART);
+}
+
+/// Runs for 150 seconds after `slow` records that each take 17 seconds. Each second, three records follow that take
+/// [`RESPONSE_MS`]. Returns the longest time for which one of these has waited, and the number of slow requests.
+fn behind_slow_records(slow: i64, outcome: PushOutcome) -> (u64, usize) {
+    let (mut it, mut running, mut slow_requests) = (Subscription::default(), BTreeSet::new(), 0);
+    it.produce(-40..0);
+    it.run_for(1_000, |_| Accepted);
+    it.produce(0..slow);
+    let written_ms = |offset: i64| ((offset - slow) / 3 + 2) as u64 * 1_000;
+    let mut next = slow;
+    for now_ms in (1_000..152_000).step_by(RESPONSE_MS as usize) {
+        it.now_ms = now_ms;
+        while written_ms(next) <= now_ms.min(150_000) {
+            it.produce(next..next + 1);
+            next += 1;
+        }
+        while let Some(&(_, key)) = running
+            .first()
+            .filter(|it: &&(u64, HeldKey)| it.0 <= now_ms)
+        {
+            running.pop_first();
+            let outcome = if key.1.0 < slow { outcome } else { Accepted };
+            for (key, verdict) in it.window.finish(key, outcome, now_ms) {
+                it.acknowledge(key.1.0, verdict);
+            }
+        }
+        it.fetch();
+        while let Some((key, ())) = it.window.start(CONCURRENCY, now_ms) {
+            slow_requests += usize::from(key.1.0 < slow);
+            running.insert((
+                now_ms + if key.1.0 < slow { 17_000 } else { RESPONSE_MS },
+                key,
+            ));
+        }
+        assert!(running.len() <= CONCURRENCY);
+    }
+    let waited_ms = |offset| {
+        it.accepted_ms
+            .get(&offset)
+            .map_or(u64::MAX, |it| it - written_ms(offset))
+    };
+    ((slow..next).map(waited_ms).max().unwrap(), slow_requests)
+}
+
+#[test]
+fn a_backlog_of_slow_records_leaves_requests_for_new_ones() {
+    for slow in [20, 200, 1_000] {
+        for outcome in [Accepted, Unanswered] {
+            let (waited_ms, slow_requests) = behind_slow_records(slow, outcome);
+            assert!(
+                waited_ms < 2_000,
+                "{waited_ms} ms behind {slow} that are {outcome:?}"
+            );
+            assert!(
+                slow_requests >= 20,
+                "{slow_requests} of {slow} that are {outcome:?}"
+            );
+        }
+    }
 }
 
 #[test]
