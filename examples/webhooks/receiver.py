@@ -21,7 +21,7 @@ class Receiver(BaseHTTPRequestHandler):
             Path("unverified").touch()
             self.respond(401)
             return
-        event = json.loads(body) if body else {}  # A tombstone has no body.
+        event = json.loads(body)  # That of a tombstone has only its key.
         time.sleep(random.uniform(0, 0.03))  # The service does its work.
         with open("received.jsonl", "a") as file:
             file.write(json.dumps({"id": self.headers["webhook-id"], **event}) + "\n")

@@ -76,7 +76,7 @@ impl LetterSelection {
 }
 
 pub struct DeadLetterQueue {
-    pub(crate) client: Client,
+    pub client: Client,
     pub(crate) group: String,
     pub topic: String,
     pub(crate) ledger: Ledger,

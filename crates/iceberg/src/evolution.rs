@@ -401,6 +401,8 @@ impl TableColumns {
 
 fn can_hold(column: &ColumnType, data_type: &DataType) -> bool {
     match column {
+        // A stored table can have such a type as JSON text.
+        ColumnType::Primitive(name) if data_type.is_empty_struct() => name == "string",
         ColumnType::Primitive(name) => primitive_type(name)
             .and_then(|it| widest(&it, data_type))
             .is_some(),

@@ -2,8 +2,9 @@
 //! name again, so each field also gets its origin.
 //!
 //! In Protobuf, a renamed field keeps its number. But Kafka Connect numbers fields by their positions, so a number can also pass
-//! from a dropped field to another one. A field therefore counts as renamed only from one version to the next, if its old name
-//! is gone, its new name was unknown, and no field has changed its number.
+//! from a dropped field to another one. A field therefore counts as renamed only from one version to the next, if its new name
+//! was unknown, and no other field has changed its number. Its old name must be gone, unless the new name marks
+//! the field as retired, as `price_old` does. Otherwise, a field that Connect inserts before the last one would look the same.
 
 use std::sync::Arc;
 
@@ -114,6 +115,15 @@ pub(crate) fn add_history((id, data_type): (i32, &mut DataType), earlier: &[(i32
     }
 }
 
+fn is_retired(name: &str, former_name: &str) -> bool {
+    let rest = name
+        .strip_prefix(former_name)
+        .or_else(|| name.strip_suffix(former_name));
+    rest.is_some_and(|it| {
+        ["old", "legacy", "deprecated", "previous", "v1"].contains(&it.trim_matches('_'))
+    })
+}
+
 /// What a field, which is among `fields`, was in the version before.
 fn predecessor<'a>(
     (field, fields): (&DataField, &[DataField]),
@@ -121,13 +131,20 @@ fn predecessor<'a>(
 ) -> Option<&'a DataField> {
     let named = |name: &str| before.iter().find(|it| it.name == name);
     let is_gone = |old: &&DataField| fields.iter().all(|it| it.name != old.name);
-    let by_number = || {
-        let keeps_number =
-            |it: &DataField| named(&it.name).is_none_or(|old| old.number == it.number);
-        let old = before
-            .iter()
-            .find(|it| it.number.is_some() && it.number == field.number);
-        old.filter(|it| is_gone(it) && fields.iter().all(keeps_number))
+    let by_number = |new: &DataField| {
+        let numbered = |number| {
+            before
+                .iter()
+                .find(|it| it.number.is_some() && it.number == number)
+        };
+        let old = numbered(new.number).filter(|_| named(&new.name).is_none())?;
+        let keeps_number = |it: &DataField| {
+            named(&it.name).is_none_or(|namesake| namesake.number == it.number)
+                || it.name == old.name
+                    && numbered(it.number).is_none()
+                    && is_retired(&new.name, &old.name)
+        };
+        fields.iter().all(keeps_number).then_some(old)
     };
     // As in Avro, an alias takes the old field even if another field has its name now.
     let by_alias = |new: &DataField| {
@@ -136,14 +153,15 @@ fn predecessor<'a>(
         found.filter(|_| named(&new.name).is_none())
     };
     let is_renamed = |old: &DataField| {
-        fields
-            .iter()
-            .filter_map(by_alias)
-            .any(|it| it.name == old.name)
+        let has_number = |it: &&DataField| it.number == old.number;
+        let mut taken = fields.iter().filter_map(by_alias);
+        taken.any(|it| it.name == old.name)
+            || old.number != field.number
+                && fields.iter().find(has_number).and_then(by_number).is_some()
     };
     match named(&field.name) {
         Some(old) => (!is_renamed(old)).then_some(old),
-        None => by_alias(field).or_else(by_number),
+        None => by_alias(field).or_else(|| by_number(field)),
     }
 }
 
@@ -185,6 +203,7 @@ mod tests {
             ["b", "a"]
         );
         assert_eq!(aliases(&["c=~b", "b=~a", "a="]), ["b", "a"]);
+        assert_eq!(aliases(&["price=2 price_old=1", "price=1"]), ["price"]);
     }
 
     #[test]

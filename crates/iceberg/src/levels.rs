@@ -225,6 +225,15 @@ fn push(
             values.integers.push(values.bytes.len() as i64);
             size = it.len();
         }
+        // It has no fields, and its column has JSON text.
+        (DataValue::Struct(_), Binding::Primitive) => {
+            return push(
+                node,
+                (&DataValue::Bytes(b"{}".into()), binding),
+                levels,
+                leaves,
+            );
+        }
         // It is an empty list or map.
         _ => {}
     }

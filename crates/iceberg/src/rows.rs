@@ -64,6 +64,7 @@ struct ValueShape {
 #[derive(Default)]
 struct Decoded<'a> {
     value: Option<(DataValue<'a>, usize)>,
+    message: Option<&'a str>,
     error: Option<String>,
 }
 
@@ -108,7 +109,8 @@ pub(crate) fn own_fields(rules: TypeRules) -> Vec<DataField> {
         ("_raw", DataType::Binary),
     ];
     let generation = (rules == TypeRules::Extended).then_some((GENERATION, DataType::Int));
-    let own = own.into_iter().chain(generation);
+    let message = ("_value_message", DataType::String);
+    let own = own.into_iter().chain(generation).chain([message]);
     own.map(|(name, it)| DataField::new(name, it)).collect()
 }
 
@@ -145,8 +147,8 @@ fn bytes(data: Option<&[u8]>) -> DataValue<'_> {
 impl Decoded<'_> {
     fn failed(reason: impl Into<String>) -> Self {
         Decoded {
-            value: None,
             error: Some(reason.into()),
+            ..Decoded::default()
         }
     }
 }
@@ -211,7 +213,7 @@ impl RowDecoder {
             });
         }
         let (source, error) = ((partition, record, schema_id), decoded.error.as_deref());
-        if let Err(reason) = take(&self.row(source, decoded.value, error)) {
+        if let Err(reason) = take(&self.row(source, (decoded.value, decoded.message), error)) {
             self.fail(source, &reason.to_string(), take);
         }
         Ok(())
@@ -224,7 +226,8 @@ impl RowDecoder {
         reason: &str,
         mut take: impl FnMut(&Row<'_>) -> Result<(), RowTooLarge>,
     ) {
-        take(&self.row(source, None, Some(reason))).expect("a row without a value is always taken");
+        take(&self.row(source, (None, None), Some(reason)))
+            .expect("a row without a value is always taken");
     }
 
     fn without_schema<'a>(
@@ -241,7 +244,7 @@ impl RowDecoder {
         };
         Ok(Decoded {
             value: Some((bytes(Some(data)), shape)),
-            error: None,
+            ..Decoded::default()
         })
     }
 
@@ -264,6 +267,7 @@ impl RowDecoder {
             match schema.data_value(&self.shapes[shape].value_type, payload) {
                 Ok(decoded) => Decoded {
                     value: Some((decoded.value, shape)),
+                    message: schema.message_type(payload),
                     error: decoded
                         .misfit
                         .map(|why| format!("a part of the value does not fit its column: {why}")),
@@ -300,7 +304,7 @@ impl RowDecoder {
     fn row<'a>(
         &'a self,
         (partition, record, schema_id): (i32, &'a Record, Option<i32>),
-        value: Option<(DataValue<'a>, usize)>,
+        (value, message): (Option<(DataValue<'a>, usize)>, Option<&'a str>),
         error: Option<&'a str>,
     ) -> Row<'a> {
         let header = |it: &'a ottla_protocol::records::RecordHeader| {
@@ -328,8 +332,10 @@ impl RowDecoder {
         ];
         let generation = (self.columns.rules == TypeRules::Extended)
             .then(|| DataValue::Integer(self.generation.into()));
+        let own = own.into_iter().chain(generation);
+        let message = bytes(message.map(str::as_bytes));
         Row {
-            value: DataValue::Struct(own.into_iter().chain(generation).chain(more).collect()),
+            value: DataValue::Struct(own.chain([message]).chain(more).collect()),
             binding,
             has_value,
             error,

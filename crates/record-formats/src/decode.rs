@@ -70,7 +70,7 @@ pub struct DecodedPart<'a> {
     /// The format that was applied. It is `Auto` if the content is the data itself.
     pub format: DataFormat,
     pub schema: Option<FoundSchema>,
-    /// The name of the Protobuf message.
+    /// See [`Schema::message_type`].
     pub message: Option<String>,
     /// The content is that of an internal topic, and cannot be encoded again.
     pub is_internal: bool,
@@ -172,6 +172,14 @@ fn escaped_bytes(bytes: &[u8]) -> String {
 }
 
 impl<'a> DecodedPart<'a> {
+    /// Names the schema and the message type for people, as in `AVRO schema 3, shop.Paid`.
+    pub fn schema_label(&self) -> Option<String> {
+        let found = self.schema.as_ref()?;
+        let mut label = format!("{} {}", found.schema.schema_type().name(), found.name);
+        label.extend(self.message.iter().map(|it| format!(", {it}")));
+        Some(label)
+    }
+
     fn new(content: Content<'a>, format: DataFormat) -> DecodedPart<'a> {
         DecodedPart {
             content,
@@ -292,12 +300,12 @@ impl<'a> DecodedRecord<'a> {
     fn with_schema(&self, part: RecordPart) -> Result<DecodedPart<'a>, DecodeError> {
         let what = (self.topic, self.record, part);
         let (json, found) =
-            decode_with_schema(self.schemas, what, JsonStyle::Readable, DECODED_BYTES_MAX)?;
+            decode_with_schema(self.schemas, what, JsonStyle::Exact, DECODED_BYTES_MAX)?;
         let payload = schema_reference(self.record, part)
             .map(|it| it.1)
             .unwrap_or_default();
         Ok(DecodedPart {
-            message: found.schema.message_name(&payload).map(str::to_owned),
+            message: found.schema.message_type(&payload).map(str::to_owned),
             schema: Some(found),
             ..DecodedPart::new(Content::Json(json.into()), DataFormat::Schema)
         })

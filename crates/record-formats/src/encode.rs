@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ottla_schema::{JsonStyle, Mismatch, compact_json};
+use ottla_schema::{ExactOptions, compact_json};
 use uuid::Uuid;
 
 use crate::decode::FoundSchema;
@@ -21,21 +21,6 @@ pub enum PartEncoder {
     Format(DataFormat),
     /// With the name of a Protobuf message, if it is not the first one in the schema.
     Schema(FoundSchema, Option<String>),
-}
-
-/// The bytes that Confluent's serializers would write. May block.
-///
-/// # Errors
-/// The JSON does not fit the schema. The message names the field.
-pub fn encode_with_schema(
-    found: &FoundSchema,
-    style: JsonStyle,
-    message: Option<&str>,
-    json: &str,
-    bytes_max: usize,
-) -> Result<Vec<u8>, Mismatch> {
-    let payload = found.schema.encode_as(style, message, json, bytes_max)?;
-    Ok(found.name.prefix(&payload))
 }
 
 impl PartEncoder {
@@ -60,15 +45,13 @@ impl PartEncoder {
         match self {
             PartEncoder::Format(format) => in_format(*format, text.trim()).map(Cow::Owned),
             PartEncoder::Schema(found, message) => {
-                let encode = |json: &str| {
-                    encode_with_schema(
-                        found,
-                        JsonStyle::Readable,
-                        message.as_deref(),
-                        json,
-                        ENCODED_BYTES_MAX,
-                    )
+                let options = ExactOptions {
+                    message: message.as_deref(),
+                    is_key: true,
+                    ..ExactOptions::default()
                 };
+                let encode =
+                    |json: &str| found.schema.encode_exact(&options, json, ENCODED_BYTES_MAX);
                 let encoded = encode(text).or_else(|why| {
                     // A string, which many keys are, needs no quotes.
                     let is_bare = !text.trim_start().starts_with(['{', '[', '"']);
@@ -77,7 +60,7 @@ impl PartEncoder {
                     quoted.and_then(Result::ok).ok_or(why)
                 });
                 encoded
-                    .map(Cow::Owned)
+                    .map(|it| found.name.prefix(&it).into())
                     .map_err(|why| format!("it does not match {}: {why}", found.name))
             }
         }

@@ -8,7 +8,7 @@
 //! | `key_base64`, `value_base64` | in place of these, for bytes that are not UTF-8; headers have such members too |
 //! | `key_format`, `value_format` | the format that it was decoded with, if that was not text |
 //! | `key_schema`, `value_schema` | the schema's ID or GUID |
-//! | `key_message`, `value_message` | the name of the Protobuf message |
+//! | `key_message`, `value_message` | the name of the Protobuf message or the Avro record, or the title of the JSON schema |
 //! | `key_error`, `value_error` | why it could not be decoded |
 
 use std::borrow::Cow;

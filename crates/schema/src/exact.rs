@@ -1,7 +1,7 @@
 //! What the languages share for the [exact style](crate::JsonStyle::Exact) of JSON: the options of an encoding, and numbers.
 //!
-//! A number that a program has computed is rounded to the floating-point type of its field. A number of the source is
-//! never rounded.
+//! A number that a program has computed is rounded to the floating-point type or the decimal of its field. A number of the
+//! source is never rounded.
 
 use std::collections::BTreeSet;
 use std::fmt::LowerExp;

@@ -37,6 +37,7 @@ pub use exact::{ExactOptions, JsonNumbers};
 pub use json_strings::plain_length;
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
+    TypeNames,
 };
 pub use source_place::{SourceTextCheck, SourceTexts, TextKind};
 pub use typed::{

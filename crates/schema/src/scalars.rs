@@ -35,6 +35,9 @@ pub(crate) enum Misfit {
     #[cfg(feature = "schemas")]
     #[error("a number is not an integer of 64 bits")]
     Integer,
+    #[cfg(feature = "schemas")]
+    #[error("an object has members that its schema does not declare")]
+    Undeclared,
 }
 
 /// `bytes` are the number without its scale, in two's complement.

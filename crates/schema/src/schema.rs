@@ -21,29 +21,23 @@ pub enum SchemaType {
 pub enum JsonStyle {
     /// The JSON encoding that the specification of Avro or Protobuf defines, as Confluent's REST Proxy uses it.
     Standard,
-    /// The style that is easiest to read. An Avro union is just its value, logical types are decimals, dates and times,
-    /// and bytes are in base64. Protobuf fields have the names that they have in the schema.
-    Readable,
-    /// The same, except that an Avro logical type is written as its underlying type. A date, for example, is a number
-    /// of days. This suits programs that convert the JSON with serde.
-    ReadableWithoutLogicalTypes,
-    /// The style for programs, from which the same value can be encoded again. It differs from the readable style only
-    /// where that loses something. A value in an Avro union names its type if it would otherwise get another one. In
-    /// Protobuf, 64-bit integers are numbers, maps keep their order, and unknown fields are in the member `@unknown`.
+    /// The style for people and programs, from which the same value can be encoded again.
+    ///
+    /// In Avro, logical types are decimals, dates and times, and bytes are in base64. In a union of several types besides
+    /// null, a record is under the name of its type. So is any other value that would otherwise get another type.
+    ///
+    /// In Protobuf, fields have the names that they have in the schema, 64-bit integers are numbers, maps keep their order,
+    /// and unknown fields are in the member `@unknown`.
     Exact,
 }
 
-impl JsonStyle {
-    pub(crate) fn is_readable(self) -> bool {
-        match self {
-            JsonStyle::Standard => false,
-            JsonStyle::Readable | JsonStyle::ReadableWithoutLogicalTypes | JsonStyle::Exact => true,
-        }
-    }
-
-    pub(crate) fn converts_logical_types(self) -> bool {
-        matches!(self, JsonStyle::Readable | JsonStyle::Exact)
-    }
+/// The names of Avro types that a path into the JSON of a schema might use.
+#[derive(Debug, Default)]
+pub struct TypeNames {
+    /// A value of a union can be under one of these, as in `{"shop.Deleted": {…}}`.
+    pub branches: Vec<String>,
+    /// These records also occur where the JSON does not name them.
+    pub implied: Vec<String>,
 }
 
 /// Which changes of a JSON schema are compatible. The other languages have only one policy.
@@ -210,6 +204,22 @@ impl Schema {
         }
     }
 
+    /// Whether data of this schema may have the ID of an earlier one that it is compatible with. An Avro schema may differ
+    /// only in its comments. In Protobuf, the messages must keep their indexes.
+    pub fn can_use_id_of(&self, earlier: &Schema) -> bool {
+        match (&self.0, &earlier.0) {
+            (Language::Avro(own), Language::Avro(other)) => {
+                own.without_comments() == other.without_comments()
+            }
+            #[cfg(feature = "schemas")]
+            (Language::Protobuf(_), Language::Protobuf(_)) => {
+                self.record_names().starts_with(&earlier.record_names())
+            }
+            #[cfg(feature = "schemas")]
+            _ => self.schema_type() == earlier.schema_type(),
+        }
+    }
+
     /// The names of the fields of the outermost record or object, or of all Protobuf messages that are not nested.
     pub fn top_level_fields(&self) -> Vec<String> {
         in_its_language!(self, schema => schema.top_level_fields())
@@ -366,9 +376,25 @@ impl Schema {
         self.avro()?.type_name()
     }
 
-    /// The names under which the [exact style](JsonStyle::Exact) can put an Avro record or map, as in `{"shop.Deleted": {…}}`.
-    pub fn named_objects(&self) -> &[String] {
-        self.avro().map_or(&[], AvroSchema::named_objects)
+    /// The names of types in the [exact style](JsonStyle::Exact).
+    pub fn type_names(&self) -> &TypeNames {
+        static NONE: TypeNames = TypeNames {
+            branches: Vec::new(),
+            implied: Vec::new(),
+        };
+        self.avro().map_or(&NONE, AvroSchema::type_names)
+    }
+
+    /// The type of event that the payload holds, as users see it: the full name of a Protobuf message or an Avro record,
+    /// or the title of a JSON schema.
+    pub fn message_type(&self, payload: &[u8]) -> Option<&str> {
+        match &self.0 {
+            Language::Avro(schema) => schema.message_type(payload),
+            #[cfg(feature = "schemas")]
+            Language::Json(schema) => schema.title.as_deref(),
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.message_name(payload),
+        }
     }
 
     /// Returns `false` if no string in the JSON of this schema stands for bytes.

@@ -1,6 +1,6 @@
 //! Types and values that are the same for all languages, as a table needs them.
 //!
-//! What has no fixed shape becomes JSON text: a type that contains itself, has no fields, or is nested too deeply.
+//! What has no fixed shape becomes JSON text: a type that contains itself, or is nested too deeply.
 
 use std::borrow::Cow;
 
@@ -19,6 +19,9 @@ const WALKS_MAX: usize = 8;
 const NAME_CHARS_MAX: usize = 100;
 /// Of the values in all lists and maps of one value. An item can take no bytes at all.
 const ITEMS_MAX: usize = 1_000_000;
+
+/// A table cannot have a struct without fields, so a type without fields gets this one, which is true.
+const EMPTY_FIELD: &str = "_empty";
 
 /// Which types are recognized. A table keeps the rules with which it was created, so that its columns keep their types.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -206,6 +209,10 @@ impl DataField {
 }
 
 impl DataValue<'_> {
+    pub(crate) fn empty_struct() -> DataValue<'static> {
+        DataValue::Struct(vec![DataValue::Boolean(true)])
+    }
+
     pub fn text(text: String) -> DataValue<'static> {
         DataValue::Bytes(text.into_bytes().into())
     }
@@ -220,6 +227,16 @@ impl Budget {
 }
 
 impl DataType {
+    /// The type of a record or a message without fields. It is a struct, so that a later version can add some.
+    pub(crate) fn empty_struct() -> DataType {
+        DataType::Struct(vec![DataField::new(EMPTY_FIELD, DataType::Boolean)])
+    }
+
+    pub fn is_empty_struct(&self) -> bool {
+        matches!(self, DataType::Struct(fields)
+            if matches!(&fields[..], [only] if only.name == EMPTY_FIELD && only.number.is_none()))
+    }
+
     /// The number of its columns that contain no others.
     pub fn leaf_count(&self) -> usize {
         match self {

@@ -176,21 +176,3 @@ proptest! {
         }
     }
 }
-
-#[test]
-fn the_readable_style_can_leave_logical_types_unconverted() {
-    use ottla_schema::JsonStyle::{Readable, ReadableWithoutLogicalTypes};
-
-    let text = r#"{"type": "record", "name": "r", "fields": [
-        {"name": "day", "type": ["null", {"type": "int", "logicalType": "date"}]},
-        {"name": "price", "type": {"type": "bytes", "logicalType": "decimal", "precision": 3}}]}"#;
-    let schema = Schema::parse(SchemaType::Avro, text, &[]).unwrap();
-    let payload = [2, 2, 2, 7];
-    for (style, json) in [
-        (Readable, r#"{"day":"1970-01-02","price":7}"#),
-        (ReadableWithoutLogicalTypes, r#"{"day":1,"price":"Bw=="}"#),
-    ] {
-        assert_eq!(schema.render_as(style, &payload, 100).unwrap(), json);
-        assert_eq!(schema.encode_as(style, None, json, 100).unwrap(), payload);
-    }
-}

@@ -17,7 +17,7 @@ fn check(schema: &Schema, json: &str, data_type: DataType, expected: Result<Data
     let payload = match schema.schema_type() {
         SchemaType::Json => json.into_bytes(),
         _ => schema
-            .encode_as(JsonStyle::ReadableWithoutLogicalTypes, None, &json, 1000)
+            .encode_as(JsonStyle::Exact, None, &json, 1000)
             .expect("it is valid"),
     };
     let value_type = schema
@@ -30,9 +30,10 @@ fn check(schema: &Schema, json: &str, data_type: DataType, expected: Result<Data
     let decoded = schema
         .data_value(&value_type, &payload)
         .expect("it is valid");
-    assert_eq!(
-        decoded.value,
-        DataValue::Struct(vec![expected.clone().unwrap_or(DataValue::Null)])
+    let value = expected.clone().unwrap_or(DataValue::Null);
+    assert!(
+        matches!(&decoded.value, DataValue::Struct(it) if it[0] == value),
+        "{decoded:?}"
     );
     let reason = decoded.misfit.unwrap_or_default();
     assert!(
@@ -120,7 +121,7 @@ fn the_decimals_of_connect_can_be_summed_in_avro() {
     }));
     check(
         &unbounded,
-        r#""BNI=""#,
+        "12.34",
         decimal(38, 2),
         Ok(DataValue::Decimal(1234)),
     );

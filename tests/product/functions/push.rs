@@ -74,7 +74,8 @@ fn requests() {
     ] {
         assert_eq!(headers[name], value);
     }
-    assert_eq!(endpoint.wait_for("").headers["ottla-tombstone"], "true");
+    let deletion = endpoint.wait_for(r#"{"ottla-key":"gone","ottla-tombstone":true}"#);
+    assert_eq!(deletion.headers["ottla-tombstone"], "true");
     let after = |line: &str, body: &str| {
         broker.run(line);
         sleep(QUIET);

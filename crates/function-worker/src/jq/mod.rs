@@ -35,3 +35,4 @@ mod value;
 
 pub use kept_parts::keeps_keys;
 pub(crate) use program::run;
+pub use tombstones::takes_key_from_value;

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use super::error::{Error, Outcome, described, fail};
-use super::unions::inside;
+use super::unions::{Place, place_of};
 use super::value::{Members, Value, utf8};
 
 /// jq's limit for the index that an assignment adds to an array.
@@ -12,9 +12,10 @@ const INDEX_MAX: i64 = (i32::MAX >> 2) as i64;
 
 pub(super) fn get(value: &Value, key: &Value) -> Outcome {
     Ok(match (value, key) {
-        (Value::Object(members), Value::String(name)) => match inside(members, name) {
-            Some((_, inner)) => get(inner, key)?,
-            None => members.get(name).cloned().unwrap_or_default(),
+        (Value::Object(members), Value::String(name)) => match place_of(members, name)? {
+            Place::Inside(_, inner) => get(inner, key)?,
+            Place::OtherType => Value::Null,
+            Place::Here => members.get(name).cloned().unwrap_or_default(),
         },
         (Value::Array(items), Value::Number(index)) => {
             let item = position(index.to_f64(), items.len()).and_then(|it| items.get(it));
@@ -63,6 +64,11 @@ pub(super) fn replace<E: From<Error>>(
         return change(value);
     };
     let old = get(&value, key)?;
+    if let (Value::Null, Value::Object(members), Value::String(name)) = (&old, &value, key)
+        && let Place::OtherType = place_of(members, name)?
+    {
+        return Ok(value);
+    }
     if matches!(key, Value::String(_) | Value::Number(_)) && !matches!(old, Value::Null) {
         value = set(value, key, Value::Null)?;
     }
@@ -74,9 +80,10 @@ fn set(value: Value, key: &Value, new: Value) -> Outcome {
         (Value::Null, Value::String(_)) => set(Members::default().into(), key, new),
         (Value::Null, Value::Number(_) | Value::Object(_)) => set(Vec::new().into(), key, new),
         (Value::Object(mut members), Value::String(name)) => {
-            let (name, new) = match inside(&members, name) {
-                Some((name, inner)) => (name.clone(), set(inner.clone(), key, new)?),
-                None => (name.clone(), new),
+            let (name, new) = match place_of(&members, name)? {
+                Place::Inside(name, inner) => (name.clone(), set(inner.clone(), key, new)?),
+                Place::OtherType => return Ok(Value::Object(members)),
+                Place::Here => (name.clone(), new),
             };
             Rc::make_mut(&mut members).insert(name, new);
             Ok(Value::Object(members))
@@ -142,7 +149,11 @@ fn remove(value: &mut Value, keys: &[&Value]) -> Outcome<()> {
                 )),
             });
             let names = names.collect::<Outcome<Vec<_>>>()?;
-            if names.iter().all(|it| inside(members, it).is_some()) {
+            let mut is_inside = true;
+            for name in &names {
+                is_inside &= !matches!(place_of(members, name)?, Place::Here);
+            }
+            if is_inside {
                 return remove(&mut Rc::make_mut(members)[0], keys);
             }
             Rc::make_mut(members).retain(|name, _| names.binary_search(&name).is_err());

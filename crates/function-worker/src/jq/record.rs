@@ -1,4 +1,5 @@
-//! A record as a jq program sees it: `{key, value, headers, timestamp, source: {topic, partition, offset}}`.
+//! A record as a jq program sees it: `{key, value, headers, timestamp, source: {topic, partition, offset}}`. With
+//! schemas, `source` also has `key_message` and `value_message`.
 
 use std::rc::Rc;
 
@@ -6,7 +7,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_job_rules::function::frames::{
-    FunctionResult, ResultPart, WorkerStart, split_type_names,
+    FunctionResult, PartTypes, ResultPart, WorkerStart, split_types,
 };
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
@@ -15,7 +16,7 @@ use super::json::to_json;
 use super::kept_parts::KeptParts;
 use super::number::Number;
 use super::reader::JsonReader;
-use super::unions::set_type_names;
+use super::unions::{KnownTypes, set_known_types};
 use super::value::{Members, Value};
 
 pub(super) struct RecordShape {
@@ -25,6 +26,7 @@ pub(super) struct RecordShape {
     /// The members of the value that the program looks at, if it only selects records.
     value_members: Option<Vec<String>>,
     reader: JsonReader,
+    code: Bytes,
 }
 
 fn text(bytes: Option<&Bytes>) -> Value {
@@ -39,6 +41,7 @@ impl RecordShape {
             value_format: start.value_format,
             value_members,
             reader: JsonReader::default(),
+            code: start.code.clone(),
         }
     }
 
@@ -56,27 +59,36 @@ impl RecordShape {
             ("partition", i64::from(partition).into()),
             ("offset", record.offset.0.into()),
         ];
-        let mut type_names = Vec::new();
         let mut read = |(part, format), data: Option<&Bytes>, members: Option<&[String]>| {
             let Some(data) = data.filter(|_| format == PartFormat::Schema) else {
-                return decoded(&mut self.reader, (part, format), data, members);
+                let value = decoded(&mut self.reader, (part, format), data, members);
+                return value.map(|it| (it, PartTypes::default()));
             };
-            let (names, json) = split_type_names(data);
+            let (types, json) = split_types(data);
             // The members that the program looks at can be under the name of a type.
-            let members = members.filter(|_| names.is_empty());
-            type_names.extend(names);
-            decoded(&mut self.reader, (part, format), Some(&json), members)
+            let members = members.filter(|_| types.branches.is_empty());
+            let value = decoded(&mut self.reader, (part, format), Some(&json), members);
+            value.map(|it| (it, types))
         };
-        let key = read(("key", self.key_format), record.key.as_ref(), None)?;
+        let (key, of_key) = read(("key", self.key_format), record.key.as_ref(), None)?;
         let members = self.value_members.as_deref();
-        let value = read(("value", self.value_format), record.value.as_ref(), members)?;
-        set_type_names(type_names);
+        let (value, of_value) = read(("value", self.value_format), record.value.as_ref(), members)?;
+        let mut source = Value::object(source);
+        for (name, types) in [("key_message", &of_key), ("value_message", &of_value)] {
+            if let (Value::Object(members), Some(message)) = (&mut source, &types.message) {
+                Rc::make_mut(members).insert(name.into(), Value::String(message.clone()));
+            }
+        }
+        set_known_types(KnownTypes {
+            parts: [of_key, of_value],
+            code: self.code.clone(),
+        });
         Ok(Value::object([
             ("key", key),
             ("value", value),
             ("headers", Members::from_iter(headers).into()),
             ("timestamp", record.timestamp.into()),
-            ("source", Value::object(source)),
+            ("source", source),
         ]))
     }
 }

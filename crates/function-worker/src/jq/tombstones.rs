@@ -22,7 +22,7 @@ use jaq_core::path::Part;
 use ottla_job_rules::function::codec::{ALL_TARGETS, UNKNOWN_KEY};
 
 use super::kept_parts::{first_name, literal};
-use super::terms::{Pattern, Term, binding, call, joined, member_path, text};
+use super::terms::{Numerals, Pattern, Term, binding, call, joined, member_path, text};
 
 /// The parts of a record on which an expression depends, with a bit for each.
 type Parts = u8;
@@ -54,6 +54,15 @@ pub(super) fn for_tombstones(program: Term<'_>) -> Term<'_> {
     }
     let without_headers = call("del", [member_path("headers")]);
     joined(derived, BinaryOp::Pipe(None), without_headers)
+}
+
+/// Whether a jq program sets the key from the value. It only parses the text, but recurses as deeply as that is nested.
+pub fn takes_key_from_value(code: &str) -> bool {
+    let (numerals, mut derivation) = (Numerals::for_code(code), Derivation::default());
+    if let Ok(program) = super::syntax::parse(code, &numerals, false) {
+        derivation.step(&program);
+    }
+    derivation.from_value.contains("key")
 }
 
 impl<'s> Derivation<'s> {
@@ -285,6 +294,7 @@ impl<'s> Derivation<'s> {
                     Some((name, _)) if name == "value" || self.from_value.contains(name) => {
                         of_input(VALUE)
                     }
+                    Some(("source", _)) if reads_message_type(&path.0) => of_input(VALUE),
                     Some(("headers", 2)) if has_record => {
                         self.headers_read.borrow_mut().push(term.clone());
                         0
@@ -338,6 +348,11 @@ impl<'s> Derivation<'s> {
             }
         }
     }
+}
+
+/// Whether the path is `.source.value_message`, which a tombstone lacks.
+fn reads_message_type<Optional>(path: &[(Part<Term<'_>>, Optional)]) -> bool {
+    matches!(path.get(1), Some((Part::Index(name), _)) if literal(name) == Some("value_message"))
 }
 
 fn union(all: impl Iterator<Item = Parts>) -> Parts {

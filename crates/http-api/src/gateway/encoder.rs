@@ -6,9 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::registry::{RegistryState, SchemaKey, SubjectName, SubjectVersion};
-use ottla_record_formats::encode::encode_with_schema;
 use ottla_record_formats::{FoundSchema, RecordPart, SchemaName};
-use ottla_schema::{JsonStyle, Mismatch, Schema, SchemaType, compact_json};
+use ottla_schema::{Mismatch, Schema, SchemaType, compact_json};
 
 use super::call::GatewayCall;
 use super::error::{GatewayError, GatewayErrorCode};
@@ -159,9 +158,10 @@ impl PartEncoder {
             PartEncoder::Text => serde_json::from_str(json)
                 .map(String::into_bytes)
                 .map_err(|_| Mismatch("expected a string".to_owned())),
-            PartEncoder::Schema(found) => {
-                encode_with_schema(found, JsonStyle::Standard, None, json, PRODUCED_BYTES_MAX)
-            }
+            PartEncoder::Schema(found) => found
+                .schema
+                .encode(json, PRODUCED_BYTES_MAX)
+                .map(|it| found.name.prefix(&it)),
         };
         encoded.map_err(|why| {
             let code = match self {

@@ -24,9 +24,9 @@ use ottla_schema::{
 };
 
 use super::decoding::{BYTE_ORDER_MARK, data_of, decode, schema_header, schema_name};
-pub use super::decoding::{CodecError, SchemaLookup, as_json, webhook_body};
+pub use super::decoding::{CodecError, SchemaLookup, WebhookBody, as_json, webhook_body};
 use super::frames::{
-    FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_type_names,
+    FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_types,
 };
 
 /// Whether the schema that has this name in the source is a version of the subject for a part of this target.
@@ -85,7 +85,8 @@ impl FunctionCodec<'_> {
                 return Ok(data_of(record, part).cloned());
             }
             let decoded = decode(self.schemas, self.source, record, part)?;
-            Ok(decoded.map(|(schema, json)| with_type_names(schema.named_objects(), json)))
+            Ok(decoded
+                .map(|it| with_types(it.schema.type_names(), it.message.as_deref(), &it.json)))
         };
         Ok(Record {
             key: for_worker(RecordPart::Key)?,
@@ -235,7 +236,6 @@ impl FunctionCodec<'_> {
         let origin = Origin {
             has_schema,
             is_text: !has_schema && self.format_of(part) == PartFormat::Text,
-            is_copy: is_always,
         };
         self.encode(source, (target, chosen), &json, origin)
             .map(|it| Written::New(Some(it)))
@@ -252,7 +252,6 @@ impl FunctionCodec<'_> {
             let origin = Origin {
                 has_schema: self.decodes(part),
                 is_text: false,
-                is_copy: false,
             };
             return self.encode(source, (target, chosen), json, origin);
         }
@@ -338,7 +337,7 @@ impl FunctionCodec<'_> {
         };
         let options = ExactOptions {
             message: self
-                .message_in(&schema, part, original.as_ref(), origin)
+                .message_in((name, &schema), part, original.as_ref())
                 .map_err(mismatch)?,
             is_key: part == RecordPart::Key,
             source: typed
@@ -355,13 +354,13 @@ impl FunctionCodec<'_> {
             .map_err(|why| mismatch(format!("{why}. {advice}")))
     }
 
-    /// Chooses the Protobuf message type: the one that the user has named, else that of the source, else the first.
+    /// Chooses the Protobuf message type: the one that the user has named, else that of the source, else the first. A record
+    /// never becomes another type of its own topic unless the user has named that type.
     fn message_in<'s>(
         &self,
-        schema: &'s Schema,
+        (name, schema): (SchemaName, &'s Schema),
         part: RecordPart,
         original: Option<&TypedPayload>,
-        origin: Origin,
     ) -> Result<Option<&'s str>, String> {
         let is_protobuf = schema.schema_type() == SchemaType::Protobuf;
         if let Some(name) = self
@@ -376,29 +375,27 @@ impl FunctionCodec<'_> {
             };
             return schema.find_message(name).map(Some).ok_or_else(missing);
         }
-        let names = original.filter(|_| is_protobuf).and_then(|(own, payload)| {
-            Some((
-                own,
-                own.message_name(payload)?,
-                own.local_message_name(payload)?,
-            ))
-        });
-        let Some((own, full_name, local_name)) = names else {
+        let same_language = original.filter(|it| it.0.schema_type() == schema.schema_type());
+        let Some((own, payload)) = same_language else {
             return Ok(None);
         };
-        let same = schema
-            .find_message(full_name)
-            .or_else(|| schema.find_message(local_name));
+        let names = [own.message_name(payload), own.local_message_name(payload)];
+        let same = names.into_iter().find_map(|it| schema.find_message(it?));
         // The first message is selected by the index 0.
-        let is_other_type = || {
-            schema
-                .local_message_name(&[0])
-                .is_some_and(|it| own.find_message(it).is_some())
+        let is_other_type = || match schema.local_message_name(&[0]) {
+            Some(first) if own.find_message(first).is_some() => true,
+            first => {
+                let names = own.type_name().zip(schema.type_name());
+                (first.is_some() || names.is_some_and(|it| it.0 != it.1))
+                    && (self.is_in_subject)(self.source, part, name)
+            }
         };
-        if same.is_none() && origin.is_copy && is_other_type() {
+        if same.is_none() && is_other_type() {
+            let conversion = format!(", or name another type with --{}-message", part.name());
             return Err(format!(
-                "it has no Protobuf message {full_name}: to convert the record to another type, name it with --{}-message",
-                part.name()
+                "it has no message type {}: register it for the target and run `ottla function update`{}",
+                own.message_type(payload).unwrap_or_default(),
+                if is_protobuf { &conversion } else { "" }
             ));
         }
         Ok(same)
@@ -479,8 +476,6 @@ struct Origin {
     has_schema: bool,
     /// It is the text of the source, unchanged.
     is_text: bool,
-    /// The program changes this part in no record.
-    is_copy: bool,
 }
 
 impl SourcePart<'_> {

@@ -3,7 +3,7 @@
 use ottla_protocol::Offset;
 use ottla_schema::JsonStyle;
 
-use super::super::frames::split_type_names;
+use super::super::frames::split_types;
 use super::*;
 
 const USER: &str = r#"{"type":"record","name":"User","fields":[{"name":"email","type":"string"}]}"#;
@@ -48,7 +48,7 @@ fn encoded(id: i32, message: Option<&str>, json: &str) -> Bytes {
     let payload =
         schema(SchemaName::Id(id))
             .unwrap()
-            .encode_as(JsonStyle::Readable, message, json, 100);
+            .encode_as(JsonStyle::Exact, message, json, 100);
     SchemaName::Id(id).prefix(&payload.unwrap()).into()
 }
 
@@ -56,6 +56,7 @@ fn encoded(id: i32, message: Option<&str>, json: &str) -> Bytes {
 struct Setup {
     function: FunctionDefinition,
     versions: Vec<i32>,
+    source_versions: Vec<i32>,
 }
 
 impl Setup {
@@ -77,6 +78,7 @@ impl Setup {
         Setup {
             function,
             versions: versions.to_vec(),
+            source_versions: Vec::new(),
         }
     }
 
@@ -85,7 +87,14 @@ impl Setup {
             function: &self.function,
             source: "in",
             schemas: &|_, _, name| schema(name),
-            is_in_subject: &|_, _, name| self.versions.iter().any(|it| SchemaName::Id(*it) == name),
+            is_in_subject: &|topic, _, name| {
+                let versions = if topic == "in" {
+                    &self.source_versions
+                } else {
+                    &self.versions
+                };
+                versions.iter().any(|it| SchemaName::Id(*it) == name)
+            },
         })
     }
 
@@ -213,8 +222,8 @@ fn a_protobuf_message_keeps_its_type_unless_another_is_named() {
         narrow.value(&a, ResultPart::Unchanged),
         Ok(encoded(4, None, Z))
     );
-    assert_eq!(narrow.value(&b, json(Z)), Ok(encoded(4, None, Z)));
-    narrow.expect_error(&b, ResultPart::Unchanged, "no Protobuf message p.B");
+    narrow.expect_error(&b, json(Z), "no message type p.B");
+    narrow.expect_error(&b, ResultPart::Unchanged, "no message type p.B");
 }
 
 #[test]
@@ -255,14 +264,8 @@ fn the_header_with_the_schema_id_stays_only_with_the_original_bytes() {
         key: "__value_schema_id".into(),
         value: Some(prefixed.slice(..5)),
     });
-    assert_eq!(
-        setup
-            .with_codec(|it| it.input(&original))
-            .unwrap()
-            .value
-            .unwrap(),
-        B
-    );
+    let input = setup.with_codec(|it| it.input(&original)).unwrap();
+    assert_eq!(split_types(&input.value.unwrap()).1, B);
     let unchanged = FunctionResult::unchanged(&original);
     let results = [
         FunctionResult {
@@ -334,6 +337,9 @@ fn a_record_keeps_its_avro_type_if_the_subject_has_several() {
         let changed = Setup::new(PartFormat::Schema, versions).value(&user, json(B));
         assert_eq!(changed, Ok(encoded(id, None, B)));
     }
+    let mut only_deletions = Setup::new(PartFormat::Schema, &[7]);
+    only_deletions.source_versions = vec![1, 7];
+    only_deletions.expect_error(&user, json(B), "no message type User");
 }
 
 #[test]
@@ -367,9 +373,8 @@ fn a_string_or_bytes_that_move_to_another_field_keep_their_meaning_unless_they_a
 fn the_worker_learns_which_names_are_those_of_types() {
     let original = record(None, Some(SchemaName::Id(10).prefix(&[2]).into()));
     let input = Setup::new(PartFormat::Schema, &[]).with_codec(|it| it.input(&original));
-    let (names, json) = split_type_names(&input.unwrap().value.unwrap());
-    assert_eq!(
-        (names, json),
-        (vec!["Empty".into()], r#"{"Empty":{}}"#.into())
-    );
+    let (types, json) = split_types(&input.unwrap().value.unwrap());
+    assert!(types.branches.starts_with(b"Empty "), "{types:?}");
+    assert_eq!(types.message, Some("Empty".into()));
+    assert_eq!(json, r#"{"Empty":{}}"#);
 }

@@ -9,6 +9,8 @@ use ottla_protocol::records::{Record, RecordHeader};
 use ottla_schema::{JsonStyle, RecordPart, Schema, SchemaName};
 use serde::de::IgnoredAny;
 
+use crate::push::request::tombstone_body;
+
 /// The limit for the JSON of one key or value.
 const DECODED_BYTES_MAX: usize = 16 << 20;
 pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -50,16 +52,23 @@ pub fn as_json(
     record: &Record,
     part: RecordPart,
 ) -> Result<Option<Bytes>, CodecError> {
-    Ok(decode(schemas, topic, record, part)?.map(|it| it.1))
+    Ok(decode(schemas, topic, record, part)?.map(|it| it.json.into()))
 }
 
-/// The same as [`as_json`], with the schema.
+/// A key or a value that has a schema.
+pub(super) struct DecodedJson {
+    pub(super) schema: Arc<Schema>,
+    pub(super) message: Option<String>,
+    pub(super) json: String,
+}
+
+/// The same as [`as_json`], with the schema and the message type.
 pub(super) fn decode(
     schemas: SchemaLookup<'_>,
     topic: &str,
     record: &Record,
     part: RecordPart,
-) -> Result<Option<(Arc<Schema>, Bytes)>, CodecError> {
+) -> Result<Option<DecodedJson>, CodecError> {
     let Some(data) = data_of(record, part) else {
         return Ok(None);
     };
@@ -68,7 +77,15 @@ pub(super) fn decode(
         .ok_or_else(|| CodecError::Invalid(format!("the {} has no schema ID", part.name())))?;
     let schema = schemas(topic, part, name).map_err(CodecError::MissingSchema)?;
     let json = schema.render_as(JsonStyle::Exact, &payload, DECODED_BYTES_MAX);
-    json.map(|it| Some((schema, it.into()))).map_err(|why| {
+    let message = schema.message_type(&payload).map(str::to_owned);
+    json.map(|json| {
+        Some(DecodedJson {
+            schema,
+            message,
+            json,
+        })
+    })
+    .map_err(|why| {
         CodecError::Invalid(format!(
             "the {} cannot be decoded with {name}: {why}",
             part.name()
@@ -76,8 +93,17 @@ pub(super) fn decode(
     })
 }
 
-/// Returns the body of the request for a record, or `None` for a tombstone. The body is a copy, so that a record that
-/// waits does not keep its whole batch in memory.
+/// The value of a record for a webhook.
+#[derive(Debug, Eq, PartialEq)]
+pub struct WebhookBody {
+    /// It is a copy, so that a record that waits does not keep its whole batch in memory.
+    pub content: Bytes,
+    pub format: PartFormat,
+    /// See [`Schema::message_type`].
+    pub message: Option<String>,
+}
+
+/// Returns the body of the request for a record. That of a tombstone has the key, so that the signature covers it.
 ///
 /// # Errors
 /// The value does not have the format, which the request would name as its content type.
@@ -86,14 +112,26 @@ pub fn webhook_body(
     topic: &str,
     record: &Record,
     format: PartFormat,
-) -> Result<Option<Bytes>, CodecError> {
+) -> Result<WebhookBody, CodecError> {
+    let body = |content, format| WebhookBody {
+        content,
+        format,
+        message: None,
+    };
     let Some(data) = record.value.as_deref() else {
-        return Ok(None);
+        return Ok(body(tombstone_body(record), PartFormat::Json));
     };
     let text = |data| str::from_utf8(data).map_err(|_| "it is not valid UTF-8".to_owned());
     let (name, checked) = match format {
-        PartFormat::Schema => return as_json(schemas, topic, record, RecordPart::Value),
-        PartFormat::Bytes => return Ok(Some(Bytes::copy_from_slice(data))),
+        PartFormat::Schema => {
+            let decoded = decode(schemas, topic, record, RecordPart::Value)?;
+            let DecodedJson { message, json, .. } = decoded.expect("the record has a value");
+            return Ok(WebhookBody {
+                message,
+                ..body(json.into(), format)
+            });
+        }
+        PartFormat::Bytes => ("bytes", Ok(())),
         PartFormat::Text => ("text", text(data).map(drop)),
         PartFormat::Json => {
             let json = text(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data));
@@ -108,7 +146,7 @@ pub fn webhook_body(
         };
         CodecError::Invalid(format!("the value is not {name}: {why}. {advice}"))
     })?;
-    Ok(Some(Bytes::copy_from_slice(data)))
+    Ok(body(Bytes::copy_from_slice(data), format))
 }
 
 pub(super) fn data_of(record: &Record, part: RecordPart) -> Option<&Bytes> {
@@ -138,7 +176,7 @@ mod tests {
 
     use super::*;
 
-    fn body(value: &'static [u8], format: PartFormat) -> Result<Option<Bytes>, CodecError> {
+    fn body(value: &'static [u8], format: PartFormat) -> Result<Bytes, CodecError> {
         let schemas = |_: &str, _, name| match name {
             SchemaName::Id(1) => Ok(Arc::new(
                 Schema::parse(SchemaType::Avro, r#"["string","bytes"]"#, &[]).unwrap(),
@@ -152,7 +190,7 @@ mod tests {
             value: Some(value.into()),
             headers: Vec::new(),
         };
-        webhook_body(&schemas, "in", &record, format)
+        webhook_body(&schemas, "in", &record, format).map(|it| it.content)
     }
 
     #[test]
@@ -160,10 +198,10 @@ mod tests {
         use PartFormat::{Bytes, Json, Schema, Text};
         assert_eq!(
             body(b"\0\0\0\0\x01\x02\x06abc", Schema),
-            Ok(Some(r#"{"bytes":"YWJj"}"#.into()))
+            Ok(r#"{"bytes":"YWJj"}"#.into())
         );
-        assert_eq!(body(b" [1e999] ", Json), Ok(Some(" [1e999] ".into())));
-        assert_eq!(body(b"\xff", Bytes), Ok(Some(vec![0xff].into())));
+        assert_eq!(body(b" [1e999] ", Json), Ok(" [1e999] ".into()));
+        assert_eq!(body(b"\xff", Bytes), Ok(vec![0xff].into()));
         for (value, format, words, may_pass) in [
             (&b"not json"[..], Json, "the value is not valid JSON", false),
             (b"\"\xff\"", Json, "UTF-8", false),

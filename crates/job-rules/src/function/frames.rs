@@ -13,6 +13,7 @@ use bytes::Bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader, write_varlong};
+use ottla_schema::TypeNames;
 use serde::{Deserialize, Serialize};
 
 use super::fields::{FieldReader, put_headers, put_nullable};
@@ -89,26 +90,44 @@ pub fn shortened(reason: &str) -> String {
     }
 }
 
-/// Puts a line with [`Schema::named_objects`](ottla_schema::Schema::named_objects) before the JSON of a part that has a schema.
-pub fn with_type_names(names: &[String], json: Bytes) -> Bytes {
-    if names.is_empty() {
-        return json;
-    }
-    [b"#", names.join(" ").as_bytes(), b"\n", &json]
-        .concat()
-        .into()
+/// What the worker knows of the schema of a key or a value. Lists have spaces between their names.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct PartTypes {
+    /// See [`Schema::message_type`](ottla_schema::Schema::message_type).
+    pub message: Option<Bytes>,
+    /// See [`TypeNames`].
+    pub branches: Bytes,
+    pub implied: Bytes,
 }
 
-/// Separates what [`with_type_names`] has joined.
-pub fn split_type_names(data: &Bytes) -> (Vec<Bytes>, Bytes) {
-    let line = data
-        .strip_prefix(b"#")
-        .and_then(|it| it.split(|it| *it == b'\n').next());
-    let Some(line) = line.filter(|it| it.len() + 2 <= data.len()) else {
-        return (Vec::new(), data.clone());
-    };
-    let names = line.split(|it| *it == b' ').map(|it| data.slice_ref(it));
-    (names.collect(), data.slice(line.len() + 2..))
+/// Puts three lines for [`PartTypes`] before the JSON of a part that has a schema.
+pub fn with_types(names: &TypeNames, message: Option<&str>, json: &str) -> Bytes {
+    let mut data = String::with_capacity(json.len() + 128);
+    for list in [&names.branches, &names.implied] {
+        data.extend(list.iter().flat_map(|it| [it, " "]));
+        data.push('\n');
+    }
+    // The title of a JSON schema can have any character.
+    data.extend(message.into_iter().flat_map(|it| it.split('\n')));
+    data.extend(["\n", json]);
+    data.into()
+}
+
+/// Separates what [`with_types`] has joined.
+pub fn split_types(data: &Bytes) -> (PartTypes, Bytes) {
+    let mut lines = data
+        .splitn(4, |it| *it == b'\n')
+        .map(|it| data.slice_ref(it));
+    let [branches, implied, message, json] = [(); 4].map(|()| lines.next().unwrap_or_default());
+    let message = Some(message).filter(|it| !it.is_empty());
+    (
+        PartTypes {
+            message,
+            branches,
+            implied,
+        },
+        json,
+    )
 }
 
 pub fn frame(capacity: usize, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {

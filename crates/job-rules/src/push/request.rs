@@ -1,5 +1,6 @@
 //! The headers of a request, and what a response means.
 
+use bytes::Bytes;
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
@@ -72,6 +73,17 @@ impl PushOutcome {
     }
 }
 
+fn encoded(bytes: &[u8]) -> String {
+    percent_encode(&bytes[..bytes.len().min(HEADERS_BYTES_MAX)], ESCAPED).to_string()
+}
+
+/// It repeats two headers, because the signature covers only the body.
+pub(crate) fn tombstone_body(record: &Record) -> Bytes {
+    let key = record.key.as_deref().map(encoded);
+    let body = serde_json::json!({"ottla-key": key, "ottla-tombstone": true});
+    body.to_string().into()
+}
+
 /// Returns the headers that describe a record. `attempt` is its delivery count.
 ///
 /// # Errors
@@ -79,12 +91,9 @@ impl PushOutcome {
 pub fn record_headers(
     (topic, partition): (&str, i32),
     record: &Record,
-    format: PartFormat,
+    (format, message): (PartFormat, Option<&str>),
     attempt: i16,
 ) -> Result<RequestHeaders, String> {
-    let encoded = |bytes: &[u8]| {
-        percent_encode(&bytes[..bytes.len().min(HEADERS_BYTES_MAX)], ESCAPED).to_string()
-    };
     let content_type = match format {
         PartFormat::Json | PartFormat::Schema => "application/json",
         PartFormat::Text => "text/plain; charset=utf-8",
@@ -102,9 +111,10 @@ pub fn record_headers(
             record.value.is_none().then(|| "true".to_owned()),
         ),
         (
-            "content-type",
-            record.value.as_ref().map(|_| content_type.to_owned()),
+            "ottla-value-message",
+            message.map(|it| encoded(it.as_bytes())),
         ),
+        ("content-type", Some(content_type.to_owned())),
     ];
     let known = known
         .into_iter()
@@ -188,7 +198,7 @@ mod tests {
             value: None,
             headers,
         };
-        record_headers(("t", 1), &record, PartFormat::Json, 1)
+        record_headers(("t", 1), &record, (PartFormat::Json, None), 1)
     }
 
     #[test]
@@ -200,6 +210,7 @@ mod tests {
             [
                 "ottla-key: k%0D%0AHost%3A%20x",
                 "ottla-tombstone: true",
+                "content-type: application/json",
                 "ottla-header-a%20b: %00%C3%BC"
             ]
         );

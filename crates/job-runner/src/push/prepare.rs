@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use aws_lc_rs::digest;
-use bytes::Bytes;
-use ottla_job_rules::function::codec::{SchemaLookup, webhook_body};
+use ottla_job_rules::function::codec::{SchemaLookup, WebhookBody, webhook_body};
 use ottla_job_rules::push::request::record_headers;
 use ottla_job_rules::redriven::{RecordOrigin, as_in_source};
 use ottla_protocol::TopicId;
@@ -85,14 +84,15 @@ impl RequestRules {
         if !self.is_selected(schemas, partition, record)? {
             return Ok(None);
         }
-        let (body, format) = self.body(schemas, record)?;
+        let body = self.body(schemas, record)?;
+        let kind = (body.format, body.message.as_deref());
         Ok(Some(PushRequest {
             id: format!(
                 "{topic_id}_{partition}_{offset}_{:016x}",
                 fingerprint(record)
             ),
-            headers: record_headers((&self.source, partition), record, format, attempt)?,
-            body,
+            headers: record_headers((&self.source, partition), record, kind, attempt)?,
+            body: body.content,
         }))
     }
 
@@ -119,7 +119,10 @@ impl RequestRules {
             Schemas(schemas),
         );
         let decoded = DecodedRecord::new((&self.source, partition), record, formats, &schemas);
-        let is_selected = self.filter.matches(&decoded);
+        let is_selected = match record.value {
+            Some(_) => self.filter.matches(&decoded),
+            None => self.filter.may_have_matched(&decoded),
+        };
         let problem = decoded.problems().next().filter(|_| !is_selected);
         problem.map_or(Ok(is_selected), |(part, why)| {
             Err(format!("the filter cannot read the {}: {why}", part.name()))
@@ -127,15 +130,8 @@ impl RequestRules {
     }
 
     /// A subscription that has JSON only as its default also sends other values, but does not call them JSON.
-    fn body(
-        &self,
-        schemas: SchemaLookup<'_>,
-        record: &Record,
-    ) -> Result<(Bytes, PartFormat), String> {
-        let in_format = |format| {
-            let body = webhook_body(schemas, &self.source, record, format);
-            body.map(|it| (it.unwrap_or_default(), format))
-        };
+    fn body(&self, schemas: SchemaLookup<'_>, record: &Record) -> Result<WebhookBody, String> {
+        let in_format = |format| webhook_body(schemas, &self.source, record, format);
         let is_lenient = self.format == PartFormat::Json
             && !self.requires_json
             && schema_reference(record, RecordPart::Value).is_none();

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
-use ottla_schema::RecordPart;
+use ottla_schema::{RecordPart, SchemaType};
 
 use super::instant::instant_of;
 use crate::decode::{Content, DecodedRecord};
@@ -43,6 +43,8 @@ pub(super) struct Condition {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum PathRoot {
     Part(RecordPart),
+    /// The message type of a part.
+    Message(RecordPart),
     Headers,
     Topic,
     Partition,
@@ -87,12 +89,19 @@ struct PathWalk<'a> {
     take: &'a mut dyn FnMut(&Scalar<'_>) -> bool,
     /// Protobuf's `order_id` is also known as `orderId`.
     is_protobuf: bool,
+    /// A path can leave out these names of the types in Avro unions.
+    branches: &'a [String],
     has_found: bool,
 }
 
 impl FilterExpression {
     pub(super) fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
         self.0.holds(decoded)
+    }
+
+    /// Whether it may have held for the values that a tombstone deletes.
+    pub(super) fn may_have_held(&self, tombstone: &DecodedRecord<'_>) -> bool {
+        self.0.without_value(tombstone) != Some(false)
     }
 
     pub(super) fn missing_paths(&self) -> Vec<&str> {
@@ -124,9 +133,38 @@ impl FilterNode {
             FilterNode::Condition(condition) => condition.holds(decoded),
         }
     }
+
+    /// Returns `None` if the result depends on the contents of the value.
+    fn without_value(&self, tombstone: &DecodedRecord<'_>) -> Option<bool> {
+        let combined = |nodes: &[FilterNode], decisive: bool| {
+            let mut result = Some(!decisive);
+            for node in nodes {
+                match node.without_value(tombstone) {
+                    Some(it) if it == decisive => return Some(decisive),
+                    Some(_) => {}
+                    None => result = None,
+                }
+            }
+            result
+        };
+        match self {
+            FilterNode::Any(nodes) => combined(nodes, true),
+            FilterNode::All(nodes) => combined(nodes, false),
+            FilterNode::Not(node) => node.without_value(tombstone).map(|it| !it),
+            FilterNode::Condition(it) => (!it.reads_value()).then(|| it.holds(tombstone)),
+        }
+    }
 }
 
 impl Condition {
+    /// A test whether there is a value at all does not count.
+    fn reads_value(&self) -> bool {
+        let tests_presence =
+            self.steps.is_empty() && matches!(self.test, None | Some((_, Scalar::Null)));
+        self.root == PathRoot::Message(RecordPart::Value)
+            || self.root == PathRoot::Part(RecordPart::Value) && !tests_presence
+    }
+
     fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
         let (holds, has_found) = self.walk(decoded, &mut |it| self.accepts(it));
         // As in jq, what is missing is null, but an empty array has no items.
@@ -143,6 +181,7 @@ impl Condition {
         let mut walk = PathWalk {
             take,
             is_protobuf: false,
+            branches: &[],
             has_found: false,
         };
         let (record, steps) = (decoded.record, &self.steps[..]);
@@ -150,8 +189,15 @@ impl Condition {
         let holds = match self.root {
             PathRoot::Part(part) => {
                 let part = decoded.part(part);
-                walk.is_protobuf = part.message.is_some();
+                if let Some(found) = &part.schema {
+                    walk.is_protobuf = found.schema.schema_type() == SchemaType::Protobuf;
+                    walk.branches = &found.schema.type_names().branches;
+                }
                 walk.visit(&Scalar::of_content(&part.content), steps)
+            }
+            PathRoot::Message(part) => {
+                let message = decoded.part(part).message.as_deref();
+                message.is_some_and(|it| walk.visit(&Scalar::Text(it.into()), steps))
             }
             PathRoot::Headers => {
                 let (step, rest) = steps.split_first().unwrap_or((&PathStep::Each, &[]));
@@ -206,6 +252,9 @@ impl Condition {
 
 impl PathWalk<'_> {
     fn visit(&mut self, value: &Scalar<'_>, steps: &[PathStep]) -> bool {
+        if let Some(inner) = self.without_type_name(value, steps.first()) {
+            return self.visit(&Scalar::of_json(inner), steps);
+        }
         let Some((step, rest)) = steps.split_first() else {
             self.has_found = true;
             return (self.take)(value);
@@ -224,6 +273,22 @@ impl PathWalk<'_> {
             }
         };
         child.is_some_and(|(_, it)| self.visit(&Scalar::of_json(it), rest))
+    }
+
+    /// If the value is under the name of its type, and the next step does not use that name, returns the value itself.
+    fn without_type_name<'j>(
+        &self,
+        value: &Scalar<'j>,
+        next: Option<&PathStep>,
+    ) -> Option<&'j str> {
+        let Scalar::Structure(json) = *value else {
+            return None;
+        };
+        let mut members = (!self.branches.is_empty()).then(|| children(json))?;
+        let (name, inner) = members.next()?;
+        let name = name.filter(|name| self.branches.iter().any(|it| it == name))?;
+        let is_used = matches!(next, Some(PathStep::Member(it)) if *it == name);
+        (!is_used && members.next().is_none()).then_some(inner)
     }
 
     fn is_name(&self, name: &str, wanted: &str) -> bool {
@@ -286,7 +351,7 @@ impl<'a> Scalar<'a> {
         }
     }
 
-    /// A number is also compared with a string that holds one: keys, headers and Protobuf's 64-bit numbers are strings.
+    /// A number is also compared with a string that holds one: keys and headers are strings.
     fn compare(&self, other: &Scalar<'_>) -> Option<Ordering> {
         match (self, other) {
             (Scalar::Null, Scalar::Null) => Some(Ordering::Equal),

@@ -53,6 +53,12 @@ impl RecordFilter {
             .unwrap_or_default()
     }
 
+    /// Whether the expression may have selected a value that this tombstone deletes.
+    pub fn may_have_matched(&self, tombstone: &DecodedRecord<'_>) -> bool {
+        let expression = self.expression.as_ref();
+        expression.is_none_or(|it| it.may_have_held(tombstone))
+    }
+
     /// What is cheap comes first: a record is decoded only if that is needed.
     pub fn matches(&self, decoded: &DecodedRecord<'_>) -> bool {
         let headers = &decoded.record.headers;

@@ -28,9 +28,11 @@ const TERMS_MAX: usize = 64;
 const COLUMNS_MAX: usize = 8;
 const QUOTED_CHARACTERS_MAX: usize = 40;
 
-const ROOTS: [(&str, PathRoot); 7] = [
+const ROOTS: [(&str, PathRoot); 9] = [
     ("@key", PathRoot::Part(RecordPart::Key)),
     ("@value", PathRoot::Part(RecordPart::Value)),
+    ("@key_message", PathRoot::Message(RecordPart::Key)),
+    ("@value_message", PathRoot::Message(RecordPart::Value)),
     ("@headers", PathRoot::Headers),
     ("@topic", PathRoot::Topic),
     ("@partition", PathRoot::Partition),

@@ -1,6 +1,5 @@
 //! From Avro's JSON encoding to bytes. A field that is left out has its default; one that the record lacks is rejected.
 //!
-//! In the [readable style](JsonStyle::Readable), a union's value has the first type that fits, unless it names its type.
 //! [`super::unions`] has the rules for the exact style.
 
 use std::borrow::Cow;
@@ -17,7 +16,7 @@ use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::name::shortened;
 use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
-use super::unions::Branches;
+use super::unions::{Branches, only_member};
 use crate::conversion::{check_depth, check_size};
 use crate::exact::{ExactOptions, float_of, without_exponent};
 use crate::schema::JsonStyle;
@@ -40,7 +39,7 @@ pub(super) fn encode(
 ) -> Result<Vec<u8>, String> {
     let value = match style {
         JsonStyle::Exact => AvroJson::parse_exact(json)?,
-        _ => AvroJson::parse_data(json)?,
+        JsonStyle::Standard => AvroJson::parse_data(json)?,
     };
     let steps = STEPS_MIN.saturating_add(json.len().saturating_mul(STEPS_PER_BYTE));
     let mut encoder = AvroEncoder {
@@ -157,10 +156,15 @@ impl<'a> AvroEncoder<'a> {
             (AvroKind::Union(branches), _) if self.is_in_default => {
                 self.first_branch_that_fits(branches, value, depth + 1)?;
             }
-            (AvroKind::Union(branches), _) if self.is_readable() => {
-                self.readable_union(branches, value, depth)?;
-            }
             (AvroKind::Union(branches), _) => self.named_branch(branches, value, depth)?,
+            // A program can move a record out of its union, with the name of its type.
+            (AvroKind::Record(record), _)
+                if let Some((name, inner)) = only_member(value).filter(|_| self.is_exact())
+                    && record.position(name).is_none()
+                    && name.rsplit('.').next() == self.types[id].label().rsplit('.').next() =>
+            {
+                self.value(id, inner, depth + 1)?;
+            }
             (AvroKind::Record(record), AvroJson::Object(members)) => {
                 self.record(record, members, depth + 1)?;
             }
@@ -177,10 +181,6 @@ impl<'a> AvroEncoder<'a> {
     }
 
     /// Defaults are always written as the specification says.
-    fn is_readable(&self) -> bool {
-        self.style.is_readable() && !self.is_in_default
-    }
-
     fn is_exact(&self) -> bool {
         self.style == JsonStyle::Exact && !self.is_in_default
     }
@@ -232,10 +232,21 @@ impl<'a> AvroEncoder<'a> {
     ) -> Result<Vec<u8>, String> {
         match value {
             AvroJson::Huge(text) if self.is_exact() => {
-                decimal.bytes(&AvroJson::Huge(without_exponent(text)), size)
+                let of_text = |text| decimal.bytes(&AvroJson::Huge(text), size);
+                of_text(without_exponent(text)).or_else(|why| match text.parse::<f64>() {
+                    Ok(number) if self.is_computed(number) => {
+                        of_text(format!("{number:.0$}", decimal.scale))
+                    }
+                    _ => Err(why),
+                })
             }
             _ => decimal.bytes(value, size),
         }
+    }
+
+    /// Whether a program has computed the number, so that it may be rounded.
+    fn is_computed(&self, number: f64) -> bool {
+        !self.keeps_all_numbers && self.is_source_number.is_some_and(|it| !it(number))
     }
 
     fn exact_float<F: Copy + FromStr + Into<f64> + LowerExp>(
@@ -252,8 +263,7 @@ impl<'a> AvroEncoder<'a> {
     }
 
     fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
-        (self.style.converts_logical_types() && !self.is_in_default)
-            .then(|| LogicalType::of(&self.types[id]))?
+        self.is_exact().then(|| LogicalType::of(&self.types[id]))?
     }
 
     fn logical(
@@ -287,7 +297,7 @@ impl<'a> AvroEncoder<'a> {
     }
 
     fn bytes_of(&self, text: &str) -> Result<Vec<u8>, String> {
-        if self.is_readable() {
+        if self.is_exact() {
             let bytes = STANDARD.decode(&*self.text_as(TextKind::Base64, text)?);
             return bytes.map_err(|_| "a bytes value must be a string in base64".to_owned());
         }
@@ -295,33 +305,6 @@ impl<'a> AvroEncoder<'a> {
         bytes.map_err(|_| {
             "a bytes value must contain only the characters U+0000 to U+00FF".to_owned()
         })
-    }
-
-    fn readable_union(
-        &mut self,
-        branches: &[AvroTypeId],
-        value: &AvroJson,
-        depth: usize,
-    ) -> Result<(), String> {
-        let start = self.bytes.len();
-        if self.named_branch(branches, value, depth).is_ok() {
-            return Ok(());
-        }
-        self.bytes.truncate(start);
-        self.path.clear();
-        self.spend(branches.len())?;
-        let types = self.types;
-        let is_null =
-            |id: AvroTypeId| matches!(types[id].kind, AvroKind::Primitive(AvroPrimitive::Null));
-        let mut others = branches.iter().enumerate().filter(|it| !is_null(*it.1));
-        match (others.next(), others.next()) {
-            // The error of the only type says more than that none fits.
-            (Some((index, &branch)), None) => {
-                self.count(index);
-                self.value(branch, value, depth + 1)
-            }
-            _ => self.first_branch_that_fits(branches, value, depth + 1),
-        }
     }
 
     fn primitive(&mut self, primitive: AvroPrimitive, value: &AvroJson) -> Result<(), String> {
@@ -407,12 +390,7 @@ impl<'a> AvroEncoder<'a> {
             self.bytes.truncate(start);
             self.path.clear();
         }
-        let which = if self.is_in_default {
-            "default value"
-        } else {
-            "value"
-        };
-        Err(format!("the {which} does not match any type in the union"))
+        Err("the default value does not match any type in the union".to_owned())
     }
 
     fn record(

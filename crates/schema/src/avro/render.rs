@@ -1,7 +1,6 @@
 //! From bytes that were checked to Avro's JSON encoding: a union's value stands under the name of its type unless it is
 //! null, bytes are the characters U+0000 to U+00FF, and logical types are their underlying ones. The
-//! [readable style](JsonStyle::Readable) differs in these three points. So does the exact style, except that it names
-//! the type of a value that would otherwise get another one.
+//! [exact style](JsonStyle::Exact) differs in these three points.
 //!
 //! Each value adds to the text, whose size is limited: so is the time, also for billions of items without bytes.
 
@@ -16,7 +15,7 @@ use super::json_text::{push_double, push_string};
 use super::layout::AvroLayout;
 use super::logical::LogicalType;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
-use super::unions::{ChosenBranch, branch_of, is_null};
+use super::unions::{ChosenBranch, branch_of, has_choice, is_record};
 use crate::conversion::{check_depth, check_size, vet_json};
 use crate::schema::JsonStyle;
 
@@ -47,7 +46,7 @@ pub(super) fn render(
     Ok(renderer.json)
 }
 
-/// Renders the next value of `reader` in the readable style.
+/// Renders the next value of `reader` in the exact style.
 pub(super) fn render_next<'a>(
     types: &'a AvroTypes,
     id: AvroTypeId,
@@ -56,7 +55,7 @@ pub(super) fn render_next<'a>(
 ) -> Result<(String, AvroWalker<'a>), String> {
     let mut renderer = AvroRenderer {
         types,
-        style: JsonStyle::Readable,
+        style: JsonStyle::Exact,
         reader,
         json: String::new(),
         bytes_max,
@@ -107,9 +106,7 @@ impl AvroRenderer<'_> {
     }
 
     fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
-        self.style
-            .converts_logical_types()
-            .then(|| LogicalType::of(&self.types[id]))?
+        (self.style == JsonStyle::Exact).then(|| LogicalType::of(&self.types[id]))?
     }
 
     fn logical(&mut self, logical: LogicalType, id: AvroTypeId) -> Result<(), String> {
@@ -175,10 +172,11 @@ impl AvroRenderer<'_> {
             return self.value(branch, depth);
         }
         check_depth(depth + 1)?;
-        if self.style.is_readable() {
+        let is_always_named = is_record(&self.types[branch]) && has_choice(self.types, branches);
+        if self.style == JsonStyle::Exact && !is_always_named {
             let start = self.json.len();
             self.value(branch, depth + 1)?;
-            if self.style == JsonStyle::Exact && !self.implies_branch(start, branches, index) {
+            if !self.implies_branch(start, branches, index) {
                 let mut name = "{".to_owned();
                 push_string(&mut name, &self.types[branch].label());
                 self.json.insert_str(start, &(name + ":"));
@@ -201,8 +199,7 @@ impl AvroRenderer<'_> {
             let name = rest.split('"').next().unwrap_or_default();
             name.contains('\\') || branches.iter().any(|it| types[*it].label() == name)
         });
-        // Most unions only add null to a type.
-        if !may_be_named && branches.iter().filter(|it| !is_null(&types[**it])).count() == 1 {
+        if !may_be_named && !has_choice(types, branches) {
             return true;
         }
         self.steps_left = self
@@ -268,7 +265,7 @@ impl AvroRenderer<'_> {
 
     fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
         check_size(self.json.len() + bytes.len(), self.bytes_max)?;
-        if self.style.is_readable() {
+        if self.style == JsonStyle::Exact {
             return self.string(&STANDARD.encode(bytes));
         }
         self.string(&bytes.iter().copied().map(char::from).collect::<String>())

@@ -2,15 +2,17 @@
 
 use std::sync::OnceLock;
 
+use super::check::{AvroFlaw, AvroWalker};
 use super::layout::AvroLayout;
 use super::name::shortened;
 use super::parse::AvroParser;
 use super::place::AvroPlace;
 use super::text::{self, AvroStyle};
 use super::types::{AvroKind, AvroPrimitive, AvroTypeId, AvroTypes};
+use super::unions::is_record;
 use super::{check, compare, encode, render, typed};
 use crate::exact::ExactOptions;
-use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
+use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules, TypeNames};
 use crate::source_place::SourcePlace;
 use crate::typed::{DecodedValue, TypeRules, TypeWalk, ValueType};
 
@@ -20,7 +22,9 @@ pub(crate) struct AvroSchema {
     /// The outermost type of each reference.
     referenced: Vec<AvroTypeId>,
     layout: AvroLayout,
-    named_objects: OnceLock<Vec<String>>,
+    type_names: OnceLock<TypeNames>,
+    /// The name of the outermost record, or that of each branch if the outermost type is a union.
+    message_types: OnceLock<Vec<Option<String>>>,
 }
 
 impl AvroSchema {
@@ -59,7 +63,8 @@ impl AvroSchema {
         let types = parser.into_types();
         Ok(AvroSchema {
             layout: AvroLayout::new(&types),
-            named_objects: OnceLock::new(),
+            type_names: OnceLock::new(),
+            message_types: OnceLock::new(),
             types,
             root,
             referenced,
@@ -81,6 +86,10 @@ impl AvroSchema {
 
     pub(crate) fn resolved_text(&self) -> String {
         text::print(&self.types, self.root, &[], AvroStyle::Plain)
+    }
+
+    pub(crate) fn without_comments(&self) -> String {
+        text::print(&self.types, self.root, &[], AvroStyle::WithoutComments)
     }
 
     pub(crate) fn identity(&self) -> String {
@@ -140,9 +149,24 @@ impl AvroSchema {
         .map_err(Mismatch)
     }
 
-    pub(crate) fn named_objects(&self) -> &[String] {
-        self.named_objects
-            .get_or_init(|| super::unions::named_objects(&self.types))
+    pub(crate) fn type_names(&self) -> &TypeNames {
+        self.type_names
+            .get_or_init(|| super::unions::type_names(&self.types, self.root))
+    }
+
+    pub(crate) fn message_type(&self, payload: &[u8]) -> Option<&str> {
+        let (ids, index) = match &self.types[self.root].kind {
+            AvroKind::Union(ids) => {
+                let mut reader = AvroWalker::new(&self.layout, payload);
+                (&ids[..], reader.index(ids.len(), AvroFlaw::Branch).ok()?)
+            }
+            _ => (std::slice::from_ref(&self.root), 0),
+        };
+        let name = |id: &AvroTypeId| is_record(&self.types[*id]).then(|| self.types[*id].label());
+        let names = self
+            .message_types
+            .get_or_init(|| ids.iter().map(name).collect());
+        names[index].as_deref()
     }
 
     pub(crate) fn has_bytes(&self) -> bool {

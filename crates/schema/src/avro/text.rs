@@ -14,6 +14,8 @@ use super::types::{AvroField, AvroKind, AvroPrimitive, AvroType, AvroTypeId, Avr
 pub(super) enum AvroStyle {
     Plain,
     Normalized,
+    /// It is normalized too.
+    WithoutComments,
 }
 
 /// The types of `known` are written by name only.
@@ -25,7 +27,8 @@ pub(super) fn print(
 ) -> String {
     let mut printer = AvroPrinter {
         types,
-        is_normalized: style == AvroStyle::Normalized,
+        is_normalized: style != AvroStyle::Plain,
+        has_comments: style != AvroStyle::WithoutComments,
         known: known.iter().filter_map(|&id| types[id].name()).collect(),
         left: vec![AvroPiece::Type(root, "")],
         out: String::new(),
@@ -54,6 +57,7 @@ enum AvroPiece<'a> {
 struct AvroPrinter<'a> {
     types: &'a AvroTypes,
     is_normalized: bool,
+    has_comments: bool,
     known: BTreeSet<&'a AvroName>,
     /// The next piece is the last.
     left: Vec<AvroPiece<'a>>,
@@ -86,7 +90,7 @@ impl<'a> AvroPrinter<'a> {
                 "namespace",
                 Some(&*name.namespace).filter(|&own| own != namespace),
             );
-            let doc = definition.doc.as_deref();
+            let doc = definition.doc.as_deref().filter(|_| self.has_comments);
             self.text_member(
                 "doc",
                 doc.filter(|doc| !(self.is_normalized && doc.is_empty())),
@@ -160,7 +164,7 @@ impl<'a> AvroPrinter<'a> {
     }
 
     fn end_field(&mut self, field: &AvroField) {
-        self.text_member("doc", field.doc.as_deref());
+        self.text_member("doc", field.doc.as_deref().filter(|_| self.has_comments));
         match &field.default {
             Some(default) if self.is_normalized => {
                 let default = normalize::value(self.types, Some(field.type_id), default);

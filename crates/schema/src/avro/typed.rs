@@ -9,6 +9,7 @@ use super::layout::AvroLayout;
 use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::render::render_next;
 use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
+use super::unions::has_choice;
 use crate::connect::{ConnectType, VARIABLE_DECIMAL, decimal_type};
 use crate::scalars::{DECIMAL_DIGITS_MAX, Misfit, decimal_of_bytes, time_of_count, time_of_text};
 use crate::typed::{
@@ -57,7 +58,8 @@ pub(super) fn data_type(
     let found = match &types[id].kind {
         AvroKind::Array(item) => DataType::List(inner(*item).into()),
         AvroKind::Map(value) => DataType::Map(DataType::String.into(), inner(*value).into()),
-        AvroKind::Record(record) if !record.fields.is_empty() => {
+        AvroKind::Record(record) if record.fields.is_empty() => DataType::empty_struct(),
+        AvroKind::Record(record) => {
             let fields = record.fields.iter().map(|it| {
                 let avro_type = &types[without_null(types, it.type_id)];
                 DataField {
@@ -199,6 +201,12 @@ impl<'a> ValueDecoder<'a> {
         use AvroPrimitive as Primitive;
         let types = self.types;
         Ok(match (&types[id].kind, data_type) {
+            (AvroKind::Union(branches), DataType::Json) if has_choice(types, branches) => {
+                match self.json(id)? {
+                    DataValue::Bytes(json) if *json == *b"null" => DataValue::Null,
+                    named => named,
+                }
+            }
             (AvroKind::Union(branches), _) => self.union(branches, data_type)?,
             (AvroKind::Primitive(Primitive::Null), _) => DataValue::Null,
             (_, DataType::Json) => self.json(id)?,
@@ -234,6 +242,7 @@ impl<'a> ValueDecoder<'a> {
                     .as_bytes()
                     .into(),
             ),
+            (AvroKind::Record(record), _) if record.fields.is_empty() => DataValue::empty_struct(),
             (AvroKind::Record(record), DataType::Struct(fields)) => {
                 let mut values = Vec::with_capacity(fields.len());
                 for (field, typed) in record.fields.iter().zip(fields) {

@@ -2,7 +2,8 @@
 //!
 //! 1. If the source has another schema, the value keeps the type that it has at the same place in that schema.
 //! 2. A value such as `{"shop.Deleted": {…}}` names its type.
-//! 3. The value has the first type that holds it without rounding, or else the first that holds it.
+//! 3. The value has the first type that holds it without rounding, or else the first that holds it. An object that several
+//!    records can hold is rejected, unless it has all the fields of only one of them.
 //!
 //! The renderer asks the same code whether a value needs the name of its type, so the two cannot disagree.
 
@@ -13,7 +14,7 @@ use super::json::AvroJson;
 use super::name::shortened;
 use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
-use crate::schema::JsonStyle;
+use crate::schema::{JsonStyle, TypeNames};
 use crate::source_place::SourcePlace;
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -57,16 +58,44 @@ pub(super) fn branch_of(
     chosen
 }
 
-/// The names of the records and maps that can appear under their name, because an earlier branch of a union is an object too.
-pub(super) fn named_objects(types: &AvroTypes) -> Vec<String> {
-    let is_object =
-        |id: &&AvroTypeId| matches!(types[**id].kind, AvroKind::Record(_) | AvroKind::Map(_));
-    let unions = types.0.iter().filter_map(|it| match &it.kind {
-        AvroKind::Union(ids) => Some(ids),
-        _ => None,
-    });
-    let later = unions.flat_map(|ids| ids.iter().filter(is_object).skip(1));
-    Vec::from_iter(BTreeSet::from_iter(later.map(|it| types[*it].label())))
+pub(super) fn type_names(types: &AvroTypes, root: AvroTypeId) -> TypeNames {
+    let (mut branches, mut unnamed, mut fields) = (BTreeSet::new(), vec![root], BTreeSet::new());
+    for avro_type in &types.0 {
+        match &avro_type.kind {
+            AvroKind::Union(ids) if has_choice(types, ids) => {
+                let named = ids.iter().map(|it| &types[*it]).filter(|it| !is_null(it));
+                branches.extend(named.map(AvroType::label));
+            }
+            AvroKind::Union(ids) => unnamed.extend(ids),
+            AvroKind::Array(inner) | AvroKind::Map(inner) => unnamed.push(*inner),
+            AvroKind::Record(record) => {
+                unnamed.extend(record.fields.iter().map(|it| it.type_id));
+                fields.extend(record.fields.iter().map(|it| &*it.name));
+            }
+            _ => {}
+        }
+    }
+    let records = unnamed
+        .iter()
+        .map(|it| &types[*it])
+        .filter(|it| is_record(it));
+    let implied = records
+        .map(AvroType::label)
+        .filter(|it| !fields.contains(&**it));
+    TypeNames {
+        branches: Vec::from_iter(branches),
+        implied: Vec::from_iter(BTreeSet::from_iter(implied)),
+    }
+}
+
+/// Most unions only add null to a type.
+pub(super) fn has_choice(types: &AvroTypes, branches: &[AvroTypeId]) -> bool {
+    let mut others = branches.iter().filter(|it| !is_null(&types[**it]));
+    others.nth(1).is_some()
+}
+
+pub(super) fn is_record(avro_type: &AvroType) -> bool {
+    matches!(avro_type.kind, AvroKind::Record(_))
 }
 
 pub(super) fn is_null(avro_type: &AvroType) -> bool {
@@ -78,7 +107,7 @@ fn has_same_name(one: &AvroType, other: &AvroType) -> bool {
     one.label().rsplit('.').next() == other.label().rsplit('.').next()
 }
 
-fn only_member(value: &AvroJson) -> Option<(&str, &AvroJson)> {
+pub(super) fn only_member(value: &AvroJson) -> Option<(&str, &AvroJson)> {
     match value {
         AvroJson::Object(members) if members.len() == 1 => Some((&members[0].0, &members[0].1)),
         _ => None,
@@ -184,19 +213,66 @@ impl<'a> AvroEncoder<'a> {
         let named = only_member(value).filter(|_| branches.is_union);
         let named =
             named.and_then(|(name, inner)| Some((all().find(|it| it.1.label() == name)?.0, inner)));
-        if let Some((index, inner)) = named
-            && self.branch(branches, index, inner, depth).is_ok()
-        {
-            return Ok(ChosenBranch {
-                index,
-                is_named: true,
-            });
+        let mut error = None;
+        if let Some((index, inner)) = named {
+            match self.branch(branches, index, inner, depth) {
+                Ok(()) => {
+                    return Ok(ChosenBranch {
+                        index,
+                        is_named: true,
+                    });
+                }
+                Err(why) => error = Some((why, std::mem::take(&mut self.path))),
+            }
         }
-        let index = self.first_candidate(branches, &candidates, value, depth)?;
-        Ok(ChosenBranch {
-            index,
-            is_named: false,
-        })
+        match (
+            self.first_candidate(branches, &candidates, value, depth),
+            error,
+        ) {
+            (Ok(index), _) => Ok(ChosenBranch {
+                index,
+                is_named: false,
+            }),
+            (Err(why), None) => Err(why),
+            (Err(_), Some((why, path))) => {
+                self.path = path;
+                Err(why)
+            }
+        }
+    }
+
+    /// Returns the only one of the candidates that an object can be, if any record holds it. It writes nothing.
+    fn only_record(
+        &mut self,
+        branches: Branches<'_>,
+        candidates: &[usize],
+        (value, member_count): (&AvroJson, usize),
+        depth: usize,
+    ) -> Result<Option<usize>, String> {
+        let (types, start) = (self.types, self.bytes.len());
+        let mut fitting = Vec::new();
+        for &index in candidates {
+            if let AvroKind::Record(record) = &types[branches.ids[index]].kind
+                && self.branch(branches, index, value, depth).is_ok()
+            {
+                self.bytes.truncate(start);
+                fitting.push((index, record.fields.len() == member_count));
+            }
+        }
+        self.path.clear();
+        if fitting.iter().any(|it| it.1) {
+            fitting.retain(|it| it.1);
+        }
+        let name = |index: usize| shortened(&types[branches.ids[index]].label());
+        match fitting[..] {
+            [] => Ok(None),
+            [(only, _)] => Ok(Some(only)),
+            [(one, _), (other, _), ..] => Err(format!(
+                "the value could have type '{0}' or '{1}': put it under the name of its type, as in {{\"{0}\": {{...}}}}",
+                name(one),
+                name(other)
+            )),
+        }
     }
 
     fn first_candidate(
@@ -211,6 +287,15 @@ impl<'a> AvroEncoder<'a> {
             let index = candidates.first().copied().unwrap_or(0);
             return self.branch(branches, index, value, depth).map(|()| index);
         }
+        let types = self.types;
+        let is_record_at = |index: &usize| is_record(&types[branches.ids[*index]]);
+        let mut candidates = candidates.to_vec();
+        if let AvroJson::Object(members) = value
+            && candidates.iter().filter(|it| is_record_at(it)).count() > 1
+        {
+            let only = self.only_record(branches, &candidates, (value, members.len()), depth)?;
+            candidates.retain(|it| !is_record_at(it) || Some(*it) == only);
+        }
         let first = |encoder: &mut Self| {
             let mut all = candidates.iter().copied();
             all.find(|index| encoder.branch(branches, *index, value, depth).is_ok())
@@ -223,7 +308,13 @@ impl<'a> AvroEncoder<'a> {
         }
         self.path.clear();
         self.spend(1)?;
-        found.ok_or_else(|| "the value does not match any type in the union".to_owned())
+        found.ok_or_else(|| match only_member(value) {
+            Some((name, AvroJson::Object(_))) => format!(
+                "the value does not match any type in the union, and '{}' is not one of them",
+                shortened(name)
+            ),
+            _ => "the value does not match any type in the union".to_owned(),
+        })
     }
 
     /// Writes nothing if the value does not fit.

@@ -19,7 +19,7 @@ use crate::typed::{DecodedValue, TypeRules, TypeWalk, ValueType};
 
 pub(crate) struct JsonSchema {
     text: String,
-    title: Option<String>,
+    pub(crate) title: Option<String>,
     pub(super) graph: JsonGraph,
     pub(super) validator: Validator,
     pub(super) record_depth_max: usize,
@@ -127,7 +127,11 @@ impl JsonSchema {
         rules: TypeRules,
     ) -> Result<ValueType, String> {
         Ok(TypeWalk::run(|walk| {
-            typed::value_type((&self.graph, rules), self.graph.root, walk)
+            values::with_undeclared(typed::value_type(
+                (&self.graph, rules),
+                self.graph.root,
+                walk,
+            ))
         }))
     }
 

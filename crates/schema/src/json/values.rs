@@ -8,7 +8,17 @@ use base64::prelude::BASE64_STANDARD;
 use crate::avro::{AvroJson, push_json};
 use crate::conversion::vet_json;
 use crate::scalars::{Misfit, decimal_of_bytes, decimal_of_text, time_of_count, time_of_text};
-use crate::typed::{DataType, DataValue, DecodedValue, Decoding, TimeUnits, ValueType, weight};
+use crate::typed::{
+    DataField, DataType, DataValue, DecodedValue, Decoding, TimeUnits, ValueType, weight,
+};
+
+/// Adds the field for the members that the schema does not declare, at any level.
+pub(super) fn with_undeclared(mut root: ValueType) -> ValueType {
+    if let DataType::Struct(fields) = &mut root.data_type {
+        fields.push(DataField::new("_undeclared", DataType::Json));
+    }
+    root
+}
 
 pub(super) fn decode(
     value_type: &ValueType,
@@ -17,50 +27,69 @@ pub(super) fn decode(
     vet_json(payload)?;
     let text = str::from_utf8(payload).map_err(|_| "invalid JSON: the text is not valid UTF-8")?;
     let (json, mut decoding) = (AvroJson::parse_exact(text)?, Decoding::new());
-    let value = data_value(
-        (&value_type.data_type, &value_type.units),
-        json,
-        &mut decoding,
-    )?;
+    let root = (&value_type.data_type, &value_type.units);
+    let (mut value, undeclared) = data_value(root, json, &mut decoding)?;
+    match (&mut value, undeclared) {
+        (DataValue::Struct(values), undeclared) => {
+            let undeclared = undeclared.unwrap_or(AvroJson::Null);
+            values.push(decoding.fit(scalar(&DataType::Json, None, undeclared)));
+        }
+        (_, Some(_)) => drop(decoding.fit(Err(Misfit::Undeclared))),
+        (_, None) => {}
+    }
     Ok(decoding.finish(value))
 }
 
+/// Also returns the members that the schema does not declare, in the objects and arrays that lead to them.
 fn data_value(
     (data_type, units): (&DataType, &TimeUnits),
     json: AvroJson,
     decoding: &mut Decoding,
-) -> Result<DataValue<'static>, String> {
-    Ok(match (data_type, json) {
+) -> Result<(DataValue<'static>, Option<AvroJson>), String> {
+    let mut undeclared = Vec::new();
+    let value = match (data_type, json) {
         (DataType::List(item), AvroJson::Array(all)) => {
             decoding.items.spend(all.len() * weight(item))?;
-            let items = all
-                .into_iter()
-                .map(|it| data_value((item, &units.inner[0]), it, decoding));
-            DataValue::List(items.collect::<Result<_, _>>()?)
+            let (mut items, mut rests) = (Vec::with_capacity(all.len()), Vec::new());
+            for json in all {
+                let (item, rest) = data_value((item, &units.inner[0]), json, decoding)?;
+                if let Some(rest) = rest {
+                    rests.resize_with(items.len(), || AvroJson::Null);
+                    rests.push(rest);
+                }
+                items.push(item);
+            }
+            let rests = (!rests.is_empty()).then_some(AvroJson::Array(rests));
+            return Ok((DataValue::List(items), rests));
         }
         (DataType::Map(_, value), AvroJson::Object(all)) => {
             decoding.items.spend(all.len() * weight(value))?;
             let entries = all.into_iter().map(|(key, it)| {
-                Ok((
-                    DataValue::text(key),
-                    data_value((value, &units.inner[0]), it, decoding)?,
-                ))
+                let (value, rest) = data_value((value, &units.inner[0]), it, decoding)?;
+                undeclared.extend(rest.map(|it| (key.clone(), it)));
+                Ok((DataValue::text(key), value))
             });
             DataValue::Map(entries.collect::<Result<_, String>>()?)
         }
         (DataType::Struct(fields), AvroJson::Object(all)) => {
             let (mut all, mut values) =
                 (BTreeMap::from_iter(all), Vec::with_capacity(fields.len()));
+            // The field for the undeclared members has no units.
             for (field, units) in fields.iter().zip(&units.inner) {
                 let (json, was_flawless) = (all.remove(&field.name), decoding.is_flawless());
                 let json = json.unwrap_or(AvroJson::Null);
-                values.push(data_value((&field.data_type, units), json, decoding)?);
+                let (value, rest) = data_value((&field.data_type, units), json, decoding)?;
+                values.push(value);
+                undeclared.extend(rest.map(|it| (field.name.clone(), it)));
                 decoding.leave_field(was_flawless, &field.name);
             }
+            undeclared.extend(all);
             DataValue::Struct(values)
         }
         (_, json) => decoding.fit(scalar(data_type, units.per_second, json)),
-    })
+    };
+    let undeclared = (!undeclared.is_empty()).then_some(AvroJson::Object(undeclared));
+    Ok((value, undeclared))
 }
 
 fn scalar(

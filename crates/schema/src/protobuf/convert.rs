@@ -30,7 +30,7 @@ pub(super) fn render(
         let message = descriptor(pool, indexed_message(model, &mut payload)?)?;
         return exact_render::render(&message, payload, bytes_max);
     }
-    to_json(&decode(model, pool, payload)?, style, bytes_max)
+    standard_json(&decode(model, pool, payload)?, bytes_max)
 }
 
 pub(super) fn decode(
@@ -42,19 +42,13 @@ pub(super) fn decode(
     ProtobufWeight::default().decode(descriptor, payload, 1)
 }
 
-pub(super) fn to_json(
-    message: &DynamicMessage,
-    style: JsonStyle,
-    bytes_max: usize,
-) -> Result<String, String> {
+fn standard_json(message: &DynamicMessage, bytes_max: usize) -> Result<String, String> {
     let mut json = BoundedJson {
         bytes: Vec::new(),
         bytes_max,
     };
     // As Confluent's REST Proxy does.
-    let options = SerializeOptions::new()
-        .skip_default_fields(false)
-        .use_proto_field_name(style.is_readable());
+    let options = SerializeOptions::new().skip_default_fields(false);
     message
         .serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options)
         .map_err(|why| library_message(&why))?;

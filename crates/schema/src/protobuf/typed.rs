@@ -1,13 +1,12 @@
 //! From a message to values for a table. A field that can be absent is then null, and any other has its default.
 
+use prost::Message;
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value,
 };
 
-use super::convert::to_json;
-use super::{aliases, common_types};
+use super::{aliases, common_types, exact_render};
 use crate::scalars::Misfit;
-use crate::schema::JsonStyle;
 use crate::typed::{
     DataField, DataType, DataValue, Decoding, JSON_BYTES_MAX, TypeRules, TypeWalk, weight,
 };
@@ -31,7 +30,8 @@ pub(super) fn message_type(
         ("google/protobuf/any.proto" | "google/protobuf/struct.proto", _) => {
             return DataType::Json;
         }
-        _ if message.fields().len() == 0 || !walk.enter(message) => return DataType::Json,
+        _ if message.fields().len() == 0 => return DataType::empty_struct(),
+        _ if !walk.enter(message) => return DataType::Json,
         _ => {}
     }
     // These are the names of the rows of Debezium, and of other structs of Kafka Connect that have no name.
@@ -106,8 +106,10 @@ pub(super) fn message_value(
     };
     match data_type {
         DataType::Json => {
-            to_json(message, JsonStyle::Readable, JSON_BYTES_MAX).map(DataValue::text)
+            let bytes = message.encode_to_vec();
+            exact_render::render(&descriptor, &bytes, JSON_BYTES_MAX).map(DataValue::text)
         }
+        _ if data_type.is_empty_struct() => Ok(DataValue::empty_struct()),
         DataType::Struct(fields) => {
             let values = descriptor
                 .fields()

@@ -1,9 +1,9 @@
 //! Generated Avro schemas. Their records have few different field names, so the branches of a union often look alike.
 
-use ottla_schema::{JsonStyle, Schema, SchemaType};
+use ottla_schema::{Schema, SchemaType};
 use serde_json::{Value, json};
 
-use super::random::{BYTES_MAX, Random, convert, zigzag};
+use super::random::{Random, convert, zigzag};
 
 const SEEDS: u64 = 400;
 
@@ -161,7 +161,7 @@ fn reversed(schema: &Value) -> Value {
 
 #[test]
 fn generated_values_keep_their_bytes_and_their_branches_in_reordered_unions() {
-    let (mut named, mut plain) = (0, 0);
+    let mut named = 0;
     for seed in 0..SEEDS {
         let mut random = Random(seed);
         let fields =
@@ -184,23 +184,36 @@ fn generated_values_keep_their_bytes_and_their_branches_in_reordered_unions() {
                 in_other,
                 "seed {seed}: {json}\n{tree}"
             );
-
-            // Programs see the readable style wherever it says the same.
-            let readable = schema
-                .render_as(JsonStyle::Readable, &payload, BYTES_MAX)
-                .unwrap();
-            if schema
-                .encode_as(JsonStyle::Exact, None, &readable, BYTES_MAX)
-                .is_ok_and(|it| it == payload)
-            {
-                plain += usize::from(json == readable);
-            } else {
-                named += 1;
-            }
+            named += usize::from(json.contains(r#"{"shop.T"#));
         }
     }
-    assert!(
-        named > 200 && plain > 2000,
-        "{named} values named a branch, and {plain} did not"
-    );
+    assert!(named > 200, "only {named} values named a branch");
+}
+
+#[test]
+fn records_of_equal_shape_keep_their_types_in_any_position_of_a_union() {
+    for seed in 0..SEEDS {
+        let mut random = Random(seed);
+        let fields = json!([{"name": "a", "type": random.pick(&["int", "string", "bytes"])}]);
+        let event =
+            |index| json!({"type": "record", "name": format!("shop.E{index}"), "fields": fields});
+        let count = 2 + random.below(4);
+        let mut branches = Vec::from_iter((0..count).map(event));
+        branches.insert(random.below(count), any_type(&mut random, 0));
+        let tree = json!(branches);
+        let schema = Schema::parse(SchemaType::Avro, &tree.to_string(), &[]).unwrap();
+        let value_seed = random.bits();
+        for (index, branch) in (0..).zip(&branches).filter(|it| it.1["type"] == "record") {
+            let mut payload = Vec::new();
+            zigzag(&mut payload, index);
+            write(&mut Random(value_seed), branch, false, &mut payload);
+            let (json, again) = convert(&schema, &schema, &payload).unwrap();
+            assert!(
+                json.starts_with(&format!("{{{}:", branch["name"])),
+                "seed {seed}: {json}"
+            );
+            assert_eq!(again, payload, "seed {seed}: {json}");
+            assert_eq!(schema.message_type(&payload), branch["name"].as_str());
+        }
+    }
 }

@@ -36,10 +36,10 @@ fn assert_rejected<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
 }
 
 #[test]
-fn an_avro_value_names_its_branch_only_if_it_would_get_another_one() {
+fn an_avro_record_always_names_its_branch_and_another_value_if_it_would_get_another_one() {
     let events = format!("[{CREATED},{DELETED}]");
     for (text, payload, json) in [
-        (&*events, &b"\0\x02"[..], r#"{"id":1}"#),
+        (&*events, &b"\0\x02"[..], r#"{"Created":{"id":1}}"#),
         (&events, b"\x02\x02", r#"{"Deleted":{"id":1}}"#),
         (
             r#"["string","bytes"]"#,
@@ -102,6 +102,35 @@ fn an_avro_value_keeps_its_type_in_another_schema_or_is_rejected() {
 }
 
 #[test]
+fn an_object_that_two_records_can_hold_must_name_its_type() {
+    let events = avro(&format!("[{CREATED},{DELETED}]"));
+    assert_rejected(encode(&events, r#"{"id":1}"#), "'Created' or 'Deleted'");
+    assert_rejected(encode(&events, r#"{"Moved":{"id":1}}"#), "'Moved'");
+    assert_rejected(encode(&events, r#"{"Deleted":{"id":"a"}}"#), "at id");
+    assert_eq!(events.message_type(b"\x02\x02"), Some("Deleted"));
+    let moved = r#"{"Deleted":{"id":1}}"#;
+    assert_eq!(encode(&avro(DELETED), moved), Ok(vec![2]));
+    assert_rejected(encode(&avro(CREATED), moved), "'Deleted'");
+}
+
+#[test]
+fn only_a_computed_number_is_rounded_to_a_decimal() {
+    let price = avro(r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#);
+    let converted = |is_of_source: bool| {
+        let options = ExactOptions {
+            is_source_number: Some(&|_| is_of_source),
+            ..ExactOptions::default()
+        };
+        price
+            .encode_exact(&options, "59.699999999999996", BYTES_MAX)
+            .ok()
+    };
+    assert_eq!(converted(false), encode(&price, "59.70").ok());
+    assert_eq!(converted(true), None);
+    assert_rejected(encode(&price, "59.699"), "does not fit");
+}
+
+#[test]
 fn a_computed_number_gets_the_branch_that_holds_it() {
     let schema = avro(r#"["float","double"]"#);
     assert_eq!(encode(&schema, "0.5").unwrap()[0], 0);
@@ -116,20 +145,19 @@ fn a_computed_number_gets_the_branch_that_holds_it() {
 }
 
 #[test]
-fn protobuf_differs_from_the_readable_style_only_where_that_loses_something() {
+fn protobuf_has_the_names_of_its_schema_and_accepts_those_of_json() {
     let schema = protobuf(ORDER);
     let json = r#"{"order_id":"9007199254740993","state":7,"gift":false,"notes":{"-1":"a"},"token":"+/8=","sizes":[0.1,1e+30,"NaN"],
         "at":"2026-12-28T12:30:00.250Z","any":{"@type":"x/shop.Order","card":""},"free":{"a":[1.5,null]},"wait":"-0.500s",
         "mask":"a.displayName,b","count":0}"#;
     let payload = schema.encode(json, BYTES_MAX).unwrap();
-    let readable = schema
-        .render_as(JsonStyle::Readable, &payload, BYTES_MAX)
-        .unwrap();
-    let expected = readable
-        .replace(r#""9007199254740993""#, "9007199254740993")
-        .replace(r#""order_id":"0""#, r#""order_id":0"#);
     let (exact, again) = convert(&schema, &schema, &payload).unwrap();
-    assert_eq!(exact, expected);
+    assert!(
+        exact.starts_with(r#"{"order_id":9007199254740993,"#),
+        "{exact}"
+    );
+    let parsed = |payload| schema.render(payload, BYTES_MAX).unwrap();
+    assert_eq!(parsed(&again), parsed(&payload));
     assert_eq!(encode(&schema, json), Ok(again));
     assert_eq!(
         encode(&schema, r#"{"orderId":1e2,"gift":null}"#),
@@ -141,12 +169,10 @@ fn protobuf_differs_from_the_readable_style_only_where_that_loses_something() {
 fn protobuf_fields_that_repeat_are_merged_as_by_other_parsers() {
     let schema = protobuf(ORDER);
     let payload = b"\0\x32\x01a\x12\x02\x08\x01\x08\x01\x3a\x00\x12\x02\x18\x01\x08\x02\x45\0\0\0\0\x42\x04\0\0\x80\x3f";
-    let readable = schema
-        .render_as(JsonStyle::Readable, payload, BYTES_MAX)
-        .unwrap();
+    let (_, again) = convert(&schema, &schema, payload).unwrap();
     assert_eq!(
-        convert(&schema, &schema, payload).unwrap().0,
-        readable.replace(r#""2""#, "2").replace(r#""1""#, "1")
+        schema.render(&again, BYTES_MAX),
+        schema.render(payload, BYTES_MAX)
     );
 }
 
@@ -312,5 +338,7 @@ fn the_records_that_can_need_their_name_are_listed() {
     let order = format!(
         r#"{{"type":"record","name":"Order","fields":[{{"name":"pay","type":["null",{union}]}}]}}"#
     );
-    assert_eq!(avro(&order).named_objects(), ["Cash", "Debit"]);
+    let order = avro(&order);
+    assert_eq!(order.type_names().branches, ["Cash", "Credit", "Debit"]);
+    assert_eq!(order.type_names().implied, ["Order"]);
 }

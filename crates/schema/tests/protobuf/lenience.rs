@@ -12,7 +12,7 @@ fn fields_may_differ_only_in_underscores_or_letter_case() {
     let json = r#"{"_id":1,"id":2,"p":3,"P":4}"#;
     let bytes = parsed.encode(json, 100).unwrap();
     assert_eq!(bytes, [0, 8, 1, 16, 2, 24, 3, 32, 4]);
-    let rendered = parsed.render_as(JsonStyle::Readable, &bytes, 100).unwrap();
+    let rendered = parsed.render_as(JsonStyle::Exact, &bytes, 100).unwrap();
     assert_eq!(rendered, r#"{"_id":1,"id":2,"p":3,"P":4,"a_b":0,"aB":0}"#);
     assert_eq!(
         schema(&serialized(&parsed)).normalized_text(),

@@ -218,8 +218,8 @@ fn pretty(decoded: &DecodedRecord<'_>) -> String {
             (Some(text), Some(_)) => indented_json(&text, INDENTED_BYTES_MAX),
             (text, _) => text.map_or("null".to_owned(), String::from),
         };
-        let note = match (&decoded.schema, &decoded.problem) {
-            (Some(found), _) => format!(" ({} {})", found.schema.schema_type().name(), found.name),
+        let note = match (decoded.schema_label(), &decoded.problem) {
+            (Some(label), _) => format!(" ({label})"),
             (None, Some(problem)) => format!(" (not decoded: {problem})"),
             (None, None) => String::new(),
         };

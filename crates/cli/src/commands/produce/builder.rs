@@ -275,12 +275,13 @@ impl RecordBuilder {
         part: RecordPart,
         given: &EnvelopePart<'_>,
     ) -> Result<PartEncoder, String> {
+        // In the other languages, the schema and the JSON decide the type.
+        let with_message = |found: ottla_record_formats::FoundSchema| {
+            let is_protobuf = found.schema.schema_type() == ottla_schema::SchemaType::Protobuf;
+            PartEncoder::Schema(found, given.message.clone().filter(|_| is_protobuf))
+        };
         Ok(match (self.encoders[part as usize].clone(), given.schema) {
-            (Some(PartEncoder::Schema(found, None)), _)
-                if found.schema.schema_type() == ottla_schema::SchemaType::Protobuf =>
-            {
-                PartEncoder::Schema(found, given.message.clone())
-            }
+            (Some(PartEncoder::Schema(found, None)), _) => with_message(found),
             (Some(encoder), _) => encoder,
             (None, Some(name)) => {
                 self.schemas.load(&self.topic, part, name).await;
@@ -288,7 +289,7 @@ impl RecordBuilder {
                     .schemas
                     .find(&self.topic, part, name)
                     .map_err(|it| it.to_string())?;
-                PartEncoder::Schema(found, given.message.clone())
+                with_message(found)
             }
             (None, None) => PartEncoder::Format(given.format.unwrap_or_default()),
         })

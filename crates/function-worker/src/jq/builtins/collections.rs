@@ -7,7 +7,7 @@ use jaq_core::ValT as _;
 use super::table::{Function, function};
 use crate::jq::error::{Outcome, fail, wrong_type, wrong_types};
 use crate::jq::paths::get;
-use crate::jq::unions::inside;
+use crate::jq::unions::{Place, place_of};
 use crate::jq::value::{Members, Value, sorted_names, utf8};
 
 pub(super) fn functions() -> Vec<Function> {
@@ -122,9 +122,9 @@ fn entries(value: Value) -> Outcome<Vec<(Value, Value)>> {
 fn has(value: &Value, key: &Value) -> Outcome<bool> {
     match (value, key) {
         (Value::Null, _) => Ok(false),
-        (Value::Object(members), Value::String(name)) => match inside(members, name) {
-            Some((_, inner)) => has(inner, key),
-            None => Ok(members.contains_key(name)),
+        (Value::Object(members), Value::String(name)) => match place_of(members, name)? {
+            Place::Inside(_, inner) => has(inner, key),
+            Place::Here | Place::OtherType => Ok(members.contains_key(name)),
         },
         (Value::Array(items), Value::Number(index)) => {
             Ok((0.0..items.len() as f64).contains(&index.to_f64().trunc()))

@@ -196,7 +196,7 @@ impl<'a> ShownRecord<'a> {
     fn schema_badge(&self, part: RecordPart, found: &FoundSchema) -> Markup {
         let (rights, label) = (
             rights_of(self.admission),
-            format!("{} {}", found.schema.schema_type().name(), found.name),
+            shown(&self.decoded.part(part).schema_label().unwrap_or_default()).to_string(),
         );
         let image = rights.broker.metadata_cache.current();
         let key = readable_schema_key(

@@ -3,11 +3,16 @@
 use clap::Args;
 use ottla_dead_letters::{Letter, LetterPlace, LetterState, parse_place};
 use ottla_protocol::records::Record;
+use ottla_record_formats::decode::schema_reference;
+use ottla_record_formats::{DecodedRecord, RecordFormats};
+use ottla_schema::RecordPart;
 use serde_json::{Map, Value};
 
 use super::options::open_queue;
 use super::text::{letter_json, shown};
 use crate::commands::group::positions::number_or_dash;
+use crate::commands::schema::cache::SchemaCache;
+use crate::commands::schema::registry::RegistryUrlArg;
 use crate::connect::ConnectArgs;
 use crate::encoding::insert_bytes;
 use crate::failure::CommandError;
@@ -19,8 +24,8 @@ const HEADERS_MAX: usize = 100;
 
 /// Show one dead letter: why the record failed, and its key, value and headers
 ///
-/// If the dead letter has no copy of the record, the record is read from its original topic. Long fields are
-/// truncated unless you use --json.
+/// If the dead letter has no copy of the record, the record is read from its original topic. Keys and values with a
+/// schema are decoded, and long fields are truncated, unless you use --json.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -41,6 +46,9 @@ pub(crate) struct ShowLetterArgs {
 
     #[command(flatten)]
     connect: ConnectArgs,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
 }
 
 impl ShowLetterArgs {
@@ -66,12 +74,51 @@ impl ShowLetterArgs {
             object.extend(record.iter().flat_map(record_json));
             output.json(&object)?;
         } else {
-            for (name, text) in fields(&letter, state, record.as_ref()) {
+            let mut record = record;
+            let mut schemas = SchemaCache::new(&queue.client, &self.connect, &self.registry);
+            let mut labels = Vec::new();
+            if let Some(record) = &mut record {
+                labels = decode(&mut schemas, &letter, record).await;
+            }
+            for (name, text) in fields(&letter, state, record.as_ref())
+                .into_iter()
+                .chain(labels)
+            {
                 output.line(&format!("{name:<12}{text}"))?;
             }
         }
         Ok(output.finish()?)
     }
+}
+
+/// Replaces each part that has a schema with its JSON. Returns the fields that name the schemas.
+async fn decode(
+    schemas: &mut SchemaCache,
+    letter: &Letter,
+    record: &mut Record,
+) -> Vec<(&'static str, String)> {
+    let (topic, mut labels) = (&*letter.partition.topic, Vec::new());
+    for (part, field) in [
+        (RecordPart::Key, "key type"),
+        (RecordPart::Value, "value type"),
+    ] {
+        let Some((name, _)) = schema_reference(record, part) else {
+            continue;
+        };
+        schemas.load(topic, part, name).await;
+        let stored = record.clone();
+        let decoded = DecodedRecord::new((topic, 0), &stored, RecordFormats::default(), schemas);
+        let decoded = decoded.part(part);
+        if let Some((label, json)) = decoded.schema_label().zip(decoded.content.text()) {
+            labels.push((field, shown(Some(label.as_bytes()), FIELD_BYTES_MAX)));
+            let data = Some(json.into_owned().into());
+            match part {
+                RecordPart::Key => record.key = data,
+                RecordPart::Value => record.value = data,
+            }
+        }
+    }
+    labels
 }
 
 fn record_json(record: &Record) -> Map<String, Value> {
