@@ -10,7 +10,7 @@ use ottla_protocol::extensions::lookup::{IndexStatus, KeyIndex, LookupProblem};
 use ottla_protocol::records::Batches;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_replication::Partition;
-use ottla_storage::{KeyAnswer, KeyQuery, KeySearchError, is_corruption};
+use ottla_storage::{KeyAnswer, KeyQuery, KeySearchError, UnstableKey, is_corruption};
 use tokio::sync::Semaphore;
 
 use crate::context::BrokerContext;
@@ -91,6 +91,24 @@ impl BrokerContext {
         Err(LookupProblem::Unavailable {
             reason: "compaction keeps replacing its record".to_owned(),
         })
+    }
+
+    /// Finds the key among the committed records that an open transaction hides.
+    pub async fn unstable_key(
+        &self,
+        partition: &Partition,
+        query: &KeyQuery,
+    ) -> Result<UnstableKey, LookupProblem> {
+        let offsets = partition.stable_end()..partition.watermarks().high_watermark;
+        if offsets.is_empty() || partition.log().key_index() == KeyIndex::None {
+            return Ok(UnstableKey::NONE);
+        }
+        let query = query.clone();
+        let search = move |it: &Partition| Ok(it.log().unstable_key(&query, offsets)?);
+        match self.fetches.lookups.run(partition, search).await {
+            Ok(found) => Ok(found),
+            Err(error) => Err(self.problem_of(partition, error).await),
+        }
     }
 
     pub async fn key_index_status(

@@ -11,8 +11,10 @@
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
 //! - [`holds`] tells each replica which records retention and compaction must leave alone.
 //! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
+//! - [`ancestors`] makes the first two of these read the partitions of a topic that has doubled in order.
 //! - [`clients`] lends connections, [`trust`] loads CA certificates, and [`metrics`] reports on all of this.
 
+mod ancestors;
 mod capture;
 mod clients;
 mod defined;

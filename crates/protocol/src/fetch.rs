@@ -46,12 +46,12 @@ pub struct FetchResponse {
 }
 
 impl FetchResponse {
-    /// The size of all records. For a lookup, it is at least what the broker has read.
+    /// The size of all records. For a lookup, it includes a part of what the broker has read.
     pub fn records_bytes(&self) -> usize {
         let topics = self.responses.iter();
         let partitions = topics.flat_map(|topic| &topic.partitions);
         let returned: usize = partitions.map(|it| it.records.size_bytes()).sum();
-        returned.max(self.lookup.as_ref().map_or(0, |it| it.read_bytes))
+        returned + self.lookup.as_ref().map_or(0, |it| it.charged_bytes())
     }
 }
 

@@ -56,7 +56,7 @@ pub use log::{
     LogFoundation, LogOpenError, LogState, OnCorruption, OverdueRecords, ReadError, ReadSlices,
     RecoveryReport, SegmentCheck, SegmentExtent, SegmentRepair, TimestampOffset, is_corruption,
 };
-pub use lookup::{KeyAnswer, KeyPage, KeyQuery, KeySearchError};
+pub use lookup::{KeyAnswer, KeyPage, KeyQuery, KeySearchError, UnstableKey};
 pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 pub use remote_list::{

@@ -13,7 +13,7 @@ use crate::product::gateway::run::{
 };
 
 /// Sends a request, and does not read the response.
-fn begin(http: &RegistryClient, line: &str, headers: &str) -> TcpStream {
+pub(super) fn begin(http: &RegistryClient, line: &str, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(&http.address).expect("the port is open");
     let head = format!("{line} HTTP/1.1\r\nHost: {}\r\n{headers}\r\n", http.address);
     stream.write_all(head.as_bytes()).expect("it is taken");
@@ -58,7 +58,7 @@ fn consumers_are_limited_and_name_the_advertised_url() {
 
 fn waiting_reads_are_limited_and_end_with_their_clients() {
     let (_broker, http, kafka) = start();
-    kafka.create("t", 1, &[]);
+    kafka.create("t", 1, &[("ottla.key.index", "latest")]);
     let consumer = HttpConsumer::new(&http, "g", NO_BODY).subscribed("t");
     consumer.wait_for_partitions(1);
     let line = "GET /topics/t/partitions/0/records?timeout=30000";
@@ -70,6 +70,7 @@ fn waiting_reads_are_limited_and_end_with_their_clients() {
     ));
     wait_for_metric(&http, "ottla_gateway_reads", |it| it == 256.0);
     http.fail(line, NO_BODY, 503);
+    http.get("/topics/t/lookup?key=k");
     kafka.write_value("other", b"1");
     assert_eq!(consumer.partitions(), [0]);
     drop(waiting);

@@ -51,6 +51,7 @@ pub(super) fn add(suite: &mut Suite) {
         a_consumer_belongs_to_its_user_and_has_that_users_rights,
         each_poll_is_judged_by_its_own_host,
         a_user_has_a_share_of_the_consumers_and_loses_them_when_deleted,
+        a_user_has_a_share_of_the_waiting_reads,
     );
 }
 
@@ -172,4 +173,25 @@ fn a_user_has_a_share_of_the_consumers_and_loses_them_when_deleted() {
                 .then_some(())
         },
     );
+}
+
+fn a_user_has_a_share_of_the_waiting_reads() {
+    let (broker, admin, ann) = start();
+    administer(&broker, "topic create quiet");
+    allow(&broker, "read --topic quiet");
+    let (line, header) = (
+        "GET /topics/quiet/partitions/0/records?timeout=30000",
+        format!("{ANN}\r\n"),
+    );
+    ann.get("/topics/quiet");
+    let _waiting = Vec::from_iter((0..192).map(|_| super::limits::begin(&ann, line, &header)));
+    until("the reads wait", PATIENCE, || {
+        let metrics = admin.send("GET /metrics", NO_BODY).body;
+        metrics
+            .contains("\nottla_gateway_reads 192\n")
+            .then_some(())
+    });
+    let message = ann.fail(line, NO_BODY, 503);
+    assert!(message.contains("your share"), "{message}");
+    admin.get("/topics/quiet/partitions/0/records?timeout=1");
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::TryStreamExt;
-use ottla_client::consumer::{KeyLookup, KeyPlace, LookupError, LookupPage, Partitioner};
+use ottla_client::consumer::{
+    KeyLookup, KeyPages, KeyPlace, LookupError, LookupPage, PartitionOrder, Partitioner,
+};
 use ottla_client::{Client, IfMissing, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::{LookupProblem, PAGE_RECORDS_MAX};
@@ -69,12 +71,11 @@ pub(crate) struct GetArgs {
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
 
-    /// Look only where this partitioner puts the key: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama). Do not use
-    /// it after partitions were added
+    /// Look only where this partitioner puts the key: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)
     #[arg(long, value_name = "NAME", conflicts_with = "partition")]
     partitioner: Option<Partitioner>,
 
-    /// How long to wait for --min-offset, for a leader, and for an index that is being built
+    /// How long to wait for --min-offset, for an open transaction, for a leader, and for an index that is being built
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_duration)]
     timeout: Duration,
 
@@ -108,6 +109,7 @@ struct KeyReader<'a> {
     printed: u64,
     /// The partitions that have a record of the key.
     found_in: Vec<i32>,
+    order: PartitionOrder,
     /// The place of a tombstone that is the newest record of its partition.
     deleted_at: Option<(TopicPartition, Offset)>,
     /// Set once the topic is read instead of its index.
@@ -159,6 +161,7 @@ impl GetArgs {
             client: &client,
             printed: 0,
             found_in: Vec::new(),
+            order: PartitionOrder::default(),
             deleted_at: None,
             scan: None,
         };
@@ -241,7 +244,18 @@ impl KeyReader<'_> {
     async fn print_from_scan(&mut self, partitions: usize) -> Result<(), CommandError> {
         let args = self.args;
         self.scan = Some(TransferProgress::start(false));
-        let numbers = match args.place() {
+        let counts = self
+            .client
+            .admin()
+            .earlier_counts(&args.topic, partitions)
+            .await?;
+        let has_moved = args.partitioner.is_some() && !counts.is_empty();
+        self.order = PartitionOrder { counts, partitions };
+        let numbers = match if has_moved {
+            KeyPlace::Anywhere
+        } else {
+            args.place()
+        } {
             KeyPlace::Anywhere => Vec::from_iter((0..).take(partitions)),
             place if self.lookup.has_offset() => {
                 vec![place.home_partition(&self.lookup.key, partitions)]
@@ -261,25 +275,52 @@ impl KeyReader<'_> {
                 escaped(&args.topic)
             )));
         }
+        let mut newest = Vec::new();
         for number in numbers {
-            self.print_partition(&TopicPartition::new(&*args.topic, number), None)
+            let partition = TopicPartition::new(&*args.topic, number);
+            if self.lookup.is_history {
+                self.print_partition(&partition, None).await?;
+            } else {
+                let page = self.page_of(&partition, &self.lookup.clone()).await?;
+                newest.extend(Some(page).filter(|it| !it.is_empty()));
+            }
+        }
+        self.order.remove_outdated(&mut newest, &self.lookup);
+        for page in newest {
+            self.print_partition(&page.partition.clone(), Some(page))
                 .await?;
         }
         Ok(())
     }
 
+    async fn page_of(
+        &mut self,
+        partition: &TopicPartition,
+        lookup: &KeyLookup,
+    ) -> Result<LookupPage, CommandError> {
+        let page = match &mut self.scan {
+            Some(progress) => {
+                let scan = self
+                    .client
+                    .scan_for_key(partition, lookup, |bytes| progress.add(bytes));
+                scan.await
+            }
+            None => self.client.look_up_in(partition, lookup).await,
+        };
+        page.map_err(failure)
+    }
+
     /// Asks all partitions before anything is printed. Only the first few pages are kept, which bounds the memory.
     async fn partitions_with_key(
-        &self,
+        &mut self,
         lookup: &KeyLookup,
     ) -> Result<Vec<(TopicPartition, Option<LookupPage>)>, LookupError> {
         const KEPT_PAGES_MAX: usize = 16;
-        let (mut pages, mut found) = (
-            self.client
-                .look_up(&self.args.topic, self.args.place(), lookup)
-                .await?,
-            Vec::new(),
-        );
+        let looking = self
+            .client
+            .look_up(&self.args.topic, self.args.place(), lookup);
+        let (KeyPages { mut pages, order }, mut found) = (looking.await?, Vec::new());
+        self.order = order;
         while let Some(page) = pages.try_next().await? {
             if !page.is_empty() {
                 found.push((
@@ -298,16 +339,10 @@ impl KeyReader<'_> {
     ) -> Result<(), CommandError> {
         let mut lookup = self.lookup.clone();
         loop {
-            let page = match (first.take(), &mut self.scan) {
-                (Some(page), _) => Ok(page),
-                (None, Some(progress)) => {
-                    self.client
-                        .scan_for_key(partition, &lookup, |bytes| progress.add(bytes))
-                        .await
-                }
-                (None, None) => self.client.look_up_in(partition, &lookup).await,
+            let page = match first.take() {
+                Some(page) => page,
+                None => self.page_of(partition, &lookup).await?,
             };
-            let page = page.map_err(failure)?;
             if !page.records.is_empty() && self.found_in.last() != Some(&partition.partition) {
                 self.found_in.push(partition.partition);
                 if lookup.is_history
@@ -341,7 +376,7 @@ impl KeyReader<'_> {
         self.scan.iter_mut().for_each(TransferProgress::finish);
         self.printer.finish()?;
         let (key, topic) = (escaped(&self.args.key), escaped(&self.args.topic));
-        if self.found_in.len() > 1 {
+        if !self.order.is_ordered(&self.found_in) {
             let numbers = Vec::from_iter(self.found_in.iter().map(i32::to_string)).join(", ");
             message!(
                 "warning: the key is in the partitions {numbers}, whose records have no order among each other; add --pretty to see their times"

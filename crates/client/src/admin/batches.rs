@@ -328,6 +328,7 @@ fn is_rejection(error: &ClientError) -> bool {
                 | ErrorCode::RecordListTooLarge
                 | ErrorCode::InvalidRecord
                 | ErrorCode::InvalidTimestamp
+                | ErrorCode::InvalidUpdateVersion
                 | ErrorCode::InvalidTopicException
                 | ErrorCode::TopicAuthorizationFailed
         )

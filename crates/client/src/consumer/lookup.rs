@@ -18,7 +18,7 @@ use ottla_protocol::records::Batches;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{ConsumerError, LookupPage};
+use super::{ConsumerError, LookupPage, PartitionOrder};
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
 use crate::partition::{IsolationLevel, TopicPartition};
@@ -43,8 +43,14 @@ pub struct KeyLookup {
     /// The lookup waits until the record at this offset can be read.
     pub min_offset: Option<Offset>,
     pub records_max: u32,
-    /// How long to wait for `min_offset`, for a leader, and for an index that is being built.
+    /// How long to wait for `min_offset`, for a transaction that hides a record of the key, for a leader, and for an index
+    /// that is being built.
     pub timeout: Duration,
+}
+
+pub struct KeyPages<'a> {
+    pub pages: BoxStream<'a, Result<LookupPage, LookupError>>,
+    pub order: PartitionOrder,
 }
 
 /// The partitions to ask.
@@ -181,12 +187,40 @@ impl Client {
     ///
     /// If a partitioner or the topic gives the first encoding of the key a partition, that one comes first, and an offset belongs to
     /// it. Others follow only if they have records: of other encodings, or from before the topic had that rule.
+    ///
+    /// In a topic that has got more partitions, a partitioner does not say where the key is, so all partitions are asked. The newest
+    /// record of a key is left out of a partition from which the key has moved on.
     pub async fn look_up<'a>(
         &'a self,
         topic: &str,
         place: KeyPlace,
         lookup: &'a KeyLookup,
-    ) -> Result<BoxStream<'a, Result<LookupPage, LookupError>>, LookupError> {
+    ) -> Result<KeyPages<'a>, LookupError> {
+        let (mut found, is_widened) = match self.pages_in(topic, place, lookup).await {
+            Err(LookupError::Problem(_, LookupProblem::KeysMove)) if !lookup.has_offset() => (
+                self.pages_in(topic, KeyPlace::Anywhere, lookup).await?,
+                true,
+            ),
+            found => (found?, false),
+        };
+        if is_widened || !lookup.is_history && !found.order.counts.is_empty() {
+            let mut pages: Vec<_> = found.pages.try_collect().await?;
+            found.order.remove_outdated(&mut pages, lookup);
+            if is_widened {
+                let home = place.home_partition(&lookup.key, found.order.partitions);
+                keep_relevant(&mut pages, home, lookup);
+            }
+            found.pages = stream::iter(pages).map(Ok).boxed();
+        }
+        Ok(found)
+    }
+
+    async fn pages_in<'a>(
+        &'a self,
+        topic: &str,
+        place: KeyPlace,
+        lookup: &'a KeyLookup,
+    ) -> Result<KeyPages<'a>, LookupError> {
         let known = self.topic(topic, IfMissing::Fail).await?;
         let choice = match place {
             KeyPlace::Anywhere => PartitionChoice::First,
@@ -231,9 +265,15 @@ impl Client {
             .boxed()
         });
         let pages = stream::iter(pages).buffered(PARTITIONS_AT_ONCE);
-        Ok(pages
-            .try_filter_map(|it| std::future::ready(Ok(it)))
-            .boxed())
+        Ok(KeyPages {
+            pages: pages
+                .try_filter_map(|it| std::future::ready(Ok(it)))
+                .boxed(),
+            order: PartitionOrder {
+                counts: report.earlier_counts,
+                partitions: count,
+            },
+        })
     }
 
     pub async fn look_up_in(
@@ -397,13 +437,9 @@ impl Client {
             .with_session_epoch(-1)
             .with_topics(vec![topic])
             .with_unknown_tagged_field(LOOKUP_TAG, request.encode());
-        let may_wait = from > Offset::ZERO || request.min_offset >= Offset::ZERO;
         let response = async {
             let pending = connection.send(&fetch, VERSION).await?;
-            pending
-                .extend_timeout(if may_wait { wait } else { Duration::ZERO })
-                .response()
-                .await
+            pending.extend_timeout(wait).response().await
         };
         let response = response.await.map_err(|error| ClientError::Connection {
             broker: address,
@@ -415,6 +451,19 @@ impl Client {
         }
         page_of(partition, response)
     }
+}
+
+/// Of the pages of all partitions, keeps those with records that matter to a user who knows the partitioner. `home` is the
+/// partition in which that puts the key now.
+fn keep_relevant(pages: &mut Vec<LookupPage>, home: i32, lookup: &KeyLookup) {
+    let is_home = |it: &LookupPage| it.partition.partition == home;
+    let time_of = |it: &LookupPage| it.records.last().map(|it| it.timestamp);
+    let at_home = pages.iter().find(|it| is_home(it)).and_then(time_of);
+    let matters = |it: &LookupPage| {
+        !it.is_empty() && (lookup.is_history || is_home(it) || time_of(it) > at_home)
+    };
+    let has_key = pages.iter().any(matters);
+    pages.retain(|it| if has_key { matters(it) } else { is_home(it) });
 }
 
 fn page_of(

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::partition_counts::EarlierCounts;
+use ottla_protocol::partitioner::key_hashes;
 use ottla_protocol::records::Record;
 
 use super::KeyLookup;
@@ -19,6 +21,46 @@ pub struct LookupPage {
     pub read_through: Offset,
     pub more: bool,
     pub log_start_offset: Offset,
+}
+
+/// The order of a key's records in different partitions of a topic that has doubled.
+#[derive(Clone, Debug, Default)]
+pub struct PartitionOrder {
+    pub counts: EarlierCounts,
+    /// The present number of partitions.
+    pub partitions: usize,
+}
+
+impl PartitionOrder {
+    /// Whether a key that is in these partitions has moved from each to the next.
+    pub fn is_ordered(&self, partitions: &[i32]) -> bool {
+        partitions.is_sorted_by(|earlier, later| self.counts.is_ancestor(*earlier, *later))
+    }
+
+    /// Of the newest records of a key in several partitions, removes those that a later partition has replaced.
+    ///
+    /// Producers can have different partitioners. A record therefore stays if one of them would still put it there, and
+    /// its timestamp is the later one.
+    pub fn remove_outdated(&self, pages: &mut [LookupPage], lookup: &KeyLookup) {
+        let newest = |it: &LookupPage| Some((it.partition.partition, it.records.last()?.timestamp));
+        let all = Vec::from_iter(
+            pages
+                .iter()
+                .filter_map(newest)
+                .filter(|_| !lookup.is_history),
+        );
+        for page in pages {
+            let number = page.partition.partition;
+            page.records.retain(|record| {
+                let hashes = key_hashes(record.key.as_deref().unwrap_or_default());
+                let is_home = |it: &u32| *it as usize % self.partitions.max(1) == number as usize;
+                let mut later = all
+                    .iter()
+                    .filter(|it| self.counts.is_ancestor(number, it.0));
+                later.all(|it| hashes.iter().any(is_home) && record.timestamp > it.1)
+            });
+        }
+    }
 }
 
 impl LookupPage {

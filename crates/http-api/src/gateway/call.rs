@@ -67,6 +67,11 @@ impl GatewayCall {
         })
     }
 
+    /// Without users, all clients are the same principal, so it makes no sense to give that a share of a limit.
+    pub(super) fn is_one_of_many_users(&self) -> bool {
+        self.admission.caller.method.is_some() || self.admission.services.sign_in.has_users()
+    }
+
     pub(super) fn broker(&self) -> &BrokerContext {
         &self.admission.services.broker
     }

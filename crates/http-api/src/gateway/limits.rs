@@ -6,8 +6,10 @@ use std::time::Duration;
 pub(super) const BUFFER_BYTES_MAX: usize = 128 << 20;
 /// A low memory limit does not reduce it below this, so that the largest request and response fit.
 pub(super) const BUFFER_BYTES_MIN: usize = PRODUCED_BYTES_MAX + RENDERED_BYTES_MAX;
-/// Requests that read records or wait for some. Half of the port's connections remain for probes and all else.
+/// Requests that read records or wait for some.
 pub(super) const READS_MAX: usize = 256;
+/// Lookups that do not wait for an offset. With the reads, they leave some of the port's connections for probes and all else.
+pub(super) const LOOKUPS_MAX: usize = 192;
 /// Threads that convert records.
 pub(super) const CONVERSIONS_MAX: usize = 2;
 /// A larger body is not parsed on the thread of the HTTP port.

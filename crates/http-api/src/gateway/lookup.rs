@@ -60,7 +60,11 @@ pub(super) async fn look_up(call: Arc<GatewayCall>) -> GatewayResult {
         value: format_of(&call, "value_format")?,
     };
     let decoding = flag(&call, "decode")?.unwrap_or(true).then_some(formats);
-    let _turn = call.service().begin_read()?;
+    let turns = match call.query("min_offset") {
+        Some(_) => &call.service().reads,
+        None => &call.service().lookups,
+    };
+    let _turn = turns.begin(&call)?;
     let topic = call.topic(call.segment("topic")).await?;
     let offset = |name| {
         Ok::<_, GatewayError>(
@@ -87,7 +91,8 @@ pub(super) async fn look_up(call: Arc<GatewayCall>) -> GatewayResult {
     let mut pages = call
         .client
         .look_up(&topic.name, place_of(&call, &topic)?, &lookup)
-        .await?;
+        .await?
+        .pages;
     let mut json = LookupJson::default();
     while let Some(page) = pages.try_next().await? {
         let part = render(&call, page, decoding).await?;

@@ -28,6 +28,7 @@ mod records;
 mod service;
 mod table;
 mod topics;
+mod turns;
 mod v3;
 
 pub(crate) use service::GatewayService;

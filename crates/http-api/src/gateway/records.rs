@@ -21,7 +21,7 @@ pub(super) async fn read(call: Arc<GatewayCall>) -> GatewayResult {
     let format = EmbeddedFormat::accepted(&call.headers, None)?;
     let request = PageRequest::of(&call, format, READ_WAIT_DEFAULT)?;
     let (offset, isolation) = (call.number::<u64>("offset")?, isolation(&call)?);
-    let _turn = call.service().begin_read()?;
+    let _turn = call.service().reads.begin(&call)?;
     let topic = call.topic(call.segment("topic")).await?;
     let partition = call.partition(&topic)?;
     let mut offset = match offset {

@@ -5,18 +5,20 @@ use std::sync::Arc;
 use ottla_broker_state::context::BrokerContext;
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_platform::work::blocking;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::consumers::ConsumerTable;
 use super::error::{GatewayError, GatewayErrorCode};
-use super::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN, CONVERSIONS_MAX, READS_MAX};
+use super::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN, CONVERSIONS_MAX, LOOKUPS_MAX, READS_MAX};
 use super::producers::IdleProducers;
+use super::turns::RequestTurns;
 
 pub(crate) struct GatewayService {
     pub(super) consumers: ConsumerTable,
     pub(super) producers: IdleProducers,
     pub(super) buffer: GatewayBuffer,
-    reads: Semaphore,
+    pub(super) reads: RequestTurns,
+    pub(super) lookups: RequestTurns,
     conversions: Arc<Semaphore>,
     buffer_bytes_max: usize,
     pub(super) produced_records: Counter,
@@ -35,7 +37,8 @@ impl GatewayService {
             producers: IdleProducers::default(),
             buffer: GatewayBuffer(Arc::new(Semaphore::new(buffer_bytes_max))),
             buffer_bytes_max,
-            reads: Semaphore::new(READS_MAX),
+            reads: RequestTurns::new("read requests", READS_MAX),
+            lookups: RequestTurns::new("lookups", LOOKUPS_MAX),
             conversions: Arc::new(Semaphore::new(CONVERSIONS_MAX)),
             produced_records: Counter::default(),
             consumed_records: Counter::default(),
@@ -55,16 +58,6 @@ impl GatewayService {
         self.consumers.stop().await;
     }
 
-    pub(super) fn begin_read(&self) -> Result<SemaphorePermit<'_>, GatewayError> {
-        self.reads.try_acquire().map_err(|_| {
-            let message = format!(
-                "The gateway has reached its limit of {READS_MAX} concurrent \
-                 read requests. Try again later."
-            );
-            GatewayErrorCode::Busy.because(message)
-        })
-    }
-
     /// Runs work on a thread that may block. The turn ends with the work, even if nobody waits for that.
     pub(super) async fn convert<T: Send + 'static>(
         &self,
@@ -82,7 +75,7 @@ impl GatewayService {
 
     fn write_metrics(&self, page: &mut MetricsPage) {
         self.consumers.write_metrics(page);
-        let reads = READS_MAX - self.reads.available_permits();
+        let reads = self.reads.count() + self.lookups.count();
         page.sample("ottla_gateway_reads", reads);
         page.sample("ottla_gateway_idle_producers", self.producers.count());
         let used_bytes = self.buffer_bytes_max - self.buffer.0.available_permits();

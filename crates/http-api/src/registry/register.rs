@@ -9,6 +9,7 @@ use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::operations::{RegisterSchema, RegistryChange, RegistryOutcome};
 use ottla_metadata::registry::{
     RegistryError, RegistryErrorCode, RegistryMode, RegistryState, SchemaKey, SubjectName,
+    SubjectVersion,
 };
 use ottla_schema::SchemaType;
 
@@ -75,13 +76,13 @@ fn prepare(call: &RegistryCall, registry: &RegistryState) -> Result<Registration
     call.authorize(SubjectOperation::Register, &subject)?;
     subject.check()?;
     let submitted = SubmittedSchema::read(call, registry, &subject)?;
-    if let Some(version) = find_version(call, registry, &subject, &submitted, false) {
+    let existing = |version| {
         let view = SchemaView::of_version(registry, &subject, version);
-        return Ok(Registration::Exists(view.formatted(
-            call,
-            registry,
-            subject.context(),
-        )?));
+        view.formatted(call, registry, subject.context())
+            .map(Registration::Exists)
+    };
+    if let Some(version) = find_version(call, registry, &subject, &submitted, false) {
+        return existing(version);
     }
     submitted.valid()?;
     // All subjects of a context share its IDs.
@@ -104,6 +105,9 @@ fn prepare(call: &RegistryCall, registry: &RegistryState) -> Result<Registration
             );
             return Err(RegistryError::new(RegistryErrorCode::Incompatible, message));
         }
+        if let Some(version) = version_for_keys(call, registry, &subject, &submitted)? {
+            return existing(version);
+        }
     }
     Ok(Registration::New(Box::new(RegisterSchema {
         compared_with: registry.latest(&subject),
@@ -114,4 +118,43 @@ fn prepare(call: &RegistryCall, registry: &RegistryState) -> Result<Registration
         settings: submitted.settings,
         referenced_ids: submitted.referenced_ids,
     })))
+}
+
+/// The ID of a schema is a part of each key, so a new one would make each entity of a topic with expected offsets a new one,
+/// usually in another partition. Such a subject keeps its latest version, and a serializer gets the ID of that.
+fn version_for_keys(
+    call: &RegistryCall,
+    registry: &RegistryState,
+    subject: &SubjectName,
+    submitted: &SubmittedSchema,
+) -> Result<Option<SubjectVersion>, RegistryError> {
+    let image = call.broker().metadata_cache.current();
+    let topic = subject
+        .as_str()
+        .strip_suffix("-key")
+        .and_then(|it| image.topic(it));
+    let topic = topic.filter(|it| it.has_expected_offsets());
+    let Some((topic, latest)) = topic.zip(registry.live_versions(subject).last()) else {
+        return Ok(None);
+    };
+    let stored = registry.schema_of(subject, latest);
+    let earlier = call
+        .broker()
+        .schemas
+        .parse_stored(registry, subject.context(), stored);
+    if earlier.is_ok_and(|earlier| {
+        submitted
+            .parsed
+            .as_ref()
+            .is_ok_and(|it| it.can_use_id_of(&earlier))
+    }) {
+        return Ok(Some(latest));
+    }
+    let message = format!(
+        "Topic {} has expected offsets, and a new version of subject \"{subject}\" would make each of its keys a new key. \
+         Keep the schema of the keys unchanged, and add Protobuf messages only at the end of their file. If the topic has no \
+         records, delete the subject first.",
+        topic.name
+    );
+    Err(RegistryError::new(RegistryErrorCode::Incompatible, message))
 }

@@ -59,6 +59,7 @@ impl LoadedTable {
             missed_offsets: position.missed_offsets,
             data_files: snapshot.map_or(Some(0), |it| it.total_files()),
             expired_rows: position.expired_rows,
+            flush: None,
             maintenance_error: (self.version.is_some() && !self.needs_upkeep()).then(|| {
                 "it has stopped, because another program has committed to the table".to_owned()
             }),

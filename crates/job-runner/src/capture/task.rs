@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_metadata::image::Configs;
-use ottla_protocol::extensions::job_definition::{CAPTURE_TOPIC, JobDefinition, capture_writers};
+use ottla_protocol::extensions::job_definition::{
+    CAPTURE_TOPIC, FLUSH, JobDefinition, capture_writers,
+};
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobStatus};
 use tokio::time::{Instant, sleep};
 
@@ -158,6 +160,7 @@ async fn advance(
             Box::pin(progress.maintenance.run(&writer, seen)).await?;
         }
         let table = progress.status.table.insert(seen.status.clone());
+        table.flush = Some(settings.configs.get(FLUSH).cloned().unwrap_or_default());
         table.maintenance_error = table
             .maintenance_error
             .take()

@@ -23,6 +23,7 @@ use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::JobStatus;
 use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
@@ -30,6 +31,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::commit::{CommitError, commit};
 use super::redrive_guard::guarded_topics;
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
+use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
 use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
@@ -49,6 +51,7 @@ struct FunctionSession {
     /// It is `None` if the function has never committed a position.
     saved: Option<Offset>,
     saved_at: Instant,
+    ancestors: AncestorWait,
 }
 
 /// What outlasts a session.
@@ -173,6 +176,7 @@ async fn advance(
                 next,
                 saved: committed.map(|_| next),
                 saved_at: Instant::now(),
+                ancestors: AncestorWait::default(),
             }
         }
     };
@@ -209,7 +213,12 @@ async fn step(
     });
     let must_save =
         session.saved != Some(session.next) && session.saved_at.elapsed() >= SAVE_INTERVAL;
-    let has_records = !is_blocked && session.next < watermarks.last_stable_offset;
+    let mut has_records = !is_blocked && session.next < watermarks.last_stable_offset;
+    if has_records && session.next == watermarks.log_start_offset {
+        let (owner, place) = ((&*job.group, JobKind::Function), (&job.name, session.next));
+        let waiting = session.ancestors.is_over(&job.runner, owner, place);
+        has_records = waiting.await.map_err(JobError::from)?;
+    }
     if !has_records && !must_save {
         return Ok(false);
     }

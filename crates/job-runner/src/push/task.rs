@@ -11,10 +11,11 @@ use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::TopicPartition;
 use ottla_client::consumer::ShareConsumer;
 use ottla_job_rules::function::failures::DEAD_LETTERS_IN_A_ROW_MAX;
-use ottla_metadata::image::Configs;
+use ottla_metadata::image::{Configs, TopicImage};
 use ottla_protocol::extensions::job_definition::{
     JobDefinition, PUSH_TOPIC, PartFormat, dead_letter_topic,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::JobStatus;
 use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
@@ -23,6 +24,7 @@ use tokio::time::{sleep, timeout};
 use super::prepare::RequestRules;
 use super::session::{PushSession, PushState, Rejections};
 use super::target::PushTarget;
+use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input};
 use crate::failure::JobError;
 use crate::service::{JobRunner, POLL_INTERVAL};
@@ -50,6 +52,7 @@ struct PushTask {
     /// It reads the redrive topic instead of the source.
     is_redrive: bool,
     statuses: BTreeMap<i32, ShownStatus>,
+    ancestors: BTreeMap<(TopicId, i32), AncestorWait>,
     /// The target, with the configs that it was made from.
     opened: Option<(Arc<Configs>, Arc<PushTarget>)>,
     failing: Failing,
@@ -71,6 +74,7 @@ pub(crate) async fn run(runner: Arc<JobRunner>, group: String, is_redrive: bool)
         group,
         is_redrive,
         statuses: BTreeMap::new(),
+        ancestors: BTreeMap::new(),
         opened: None,
         failing: Failing::default(),
         error: None,
@@ -204,9 +208,13 @@ impl PushTask {
             };
             shown.publish(settings.is_paused && !has_session, status);
         }
+        if epochs.is_empty() {
+            return NextStep::End;
+        }
+        self.keep_order(&settings, &topic, &mut epochs, &partitions)
+            .await;
         match work {
-            _ if epochs.is_empty() => NextStep::End,
-            Ok((principal, target)) if !settings.is_paused => {
+            Ok((principal, target)) if !settings.is_paused && !epochs.is_empty() => {
                 let definition = &target.definition;
                 NextStep::Run(
                     Box::new(PushScope {
@@ -223,6 +231,31 @@ impl PushTask {
                 )
             }
             _ => NextStep::Wait,
+        }
+    }
+
+    /// With the order of keys, leaves out the partitions whose ancestors have unsent records.
+    async fn keep_order(
+        &mut self,
+        settings: &DefinedSettings,
+        topic: &TopicImage,
+        epochs: &mut BTreeMap<i32, LeaderEpoch>,
+        partitions: &[Partition],
+    ) {
+        let order = settings.configs.get("ottla.share.order");
+        let is_ordered = order.is_some_and(|it| it.trim() == "key") && !settings.is_paused;
+        self.ancestors
+            .retain(|it, _| is_ordered && it.0 == topic.id && epochs.contains_key(&it.1));
+        let numbers = Vec::from_iter(epochs.keys().copied().filter(|_| is_ordered));
+        for (number, partition) in numbers.into_iter().zip(partitions) {
+            let name = TopicPartition::new(Arc::clone(&topic.name), number);
+            let place = (&name, partition.watermarks().log_start_offset);
+            let wait = self.ancestors.entry((topic.id, number)).or_default();
+            // After an error, the next look asks again.
+            let is_over = wait.is_over(&self.runner, (&self.group, JobKind::Push), place);
+            if !is_over.await.unwrap_or(false) {
+                epochs.remove(&number);
+            }
         }
     }
 

@@ -131,6 +131,12 @@ impl TopicConfigDefaults {
         if let Some(text) = overrides.get(key.name) {
             return (Some(text.clone()), ConfigValueSource::Topic);
         }
+        let default = self.values().get(key);
+        if let Some(own) =
+            default.and_then(|it| super::key_index::own_default(overrides, key.name, it))
+        {
+            return (Some(own.to_string()), ConfigValueSource::Default);
+        }
         let parsed = || self.values().get(key).map(ToString::to_string);
         let setting = self
             .layers()

@@ -4,6 +4,7 @@ use ottla_protocol::extensions::growth::{
     GRACE_TIME, GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME,
     REQUESTED_PARTITIONS, TARGET_RATE, TARGET_WINDOW,
 };
+use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
 use crate::image::Configs;
@@ -70,6 +71,15 @@ pub(super) const HELD: TopicConfigKey = TopicConfigKey {
     validator: ConfigValidator::Any,
     documentation: "The new partitions that consumers cannot read yet.",
     ..REQUESTED
+};
+pub(super) const EARLIER: TopicConfigKey = TopicConfigKey {
+    name: EARLIER_PARTITION_COUNTS,
+    kind: ConfigType::List,
+    visibility: ConfigVisibility::WhereSet,
+    documentation: "The numbers of partitions that the topic has had, from the first to the last. The controller adds to it when \
+                    a topic doubles, or when a topic with a key index gets more partitions. Jobs and lookups take the order of a \
+                    key's records from it. It cannot be removed.",
+    ..HELD
 };
 
 /// Whether a topic has any config of growth.

@@ -2,10 +2,11 @@
 
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
+use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, EarlierCounts};
 
 use super::{
-    ConfigType, ConfigValidator, ConfigVisibility, InvalidConfig, TopicConfig, TopicConfigKey,
-    is_true, key_index_config,
+    ConfigType, ConfigValidator, ConfigValue, ConfigVisibility, InvalidConfig, TopicConfig,
+    TopicConfigKey, is_true, key_index_config,
 };
 use crate::image::{Configs, TopicImage};
 
@@ -41,9 +42,14 @@ impl TopicImage {
         key_index_config(&self.configs) == Some(EXPECTED_OFFSETS)
     }
 
-    /// Whether the brokers double the topic's partitions, or have done so.
-    pub fn grows_by_doubling(&self) -> bool {
-        super::uses_growth(&self.configs)
+    /// Whether a key can be in another partition than its partitioner would choose now.
+    pub fn may_have_moved_keys(&self) -> bool {
+        super::uses_growth(&self.configs) || self.configs.contains_key(EARLIER_PARTITION_COUNTS)
+    }
+
+    pub fn earlier_counts(&self) -> EarlierCounts {
+        let config = self.configs.get(EARLIER_PARTITION_COUNTS);
+        EarlierCounts::of(config.map(String::as_str), self.partitions.len())
     }
 }
 
@@ -51,6 +57,29 @@ impl TopicImage {
 pub(super) fn needs_key_index(configs: &Configs) -> bool {
     let is_tiered = is_true(configs.get("remote.storage.enable"));
     configured_index(configs) != KeyIndex::None || is_tiered && key_index_config(configs).is_some()
+}
+
+/// The value that replaces the brokers' default for a topic with these overrides, so that no default removes its entities.
+pub(super) fn own_default(
+    overrides: &Configs,
+    name: &str,
+    default: &ConfigValue,
+) -> Option<ConfigValue> {
+    match (name, default) {
+        _ if overrides.contains_key(name) => None,
+        ("retention.ms" | "retention.bytes", _)
+            if key_index_config(overrides) == Some(EXPECTED_OFFSETS) =>
+        {
+            Some(ConfigValue::Long(-1))
+        }
+        ("cleanup.policy", ConfigValue::List(policies))
+            if configured_index(overrides) == KeyIndex::History =>
+        {
+            let others = policies.iter().filter(|it| *it != "compact");
+            Some(ConfigValue::List(others.cloned().collect()))
+        }
+        _ => None,
+    }
 }
 
 pub(super) fn check_key_index(

@@ -274,6 +274,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
          third broker that only votes in leader elections). With a witness and the value 1, the leader alone \
          stores records while its follower is unavailable.",
     ),
+    super::growth::EARLIER,
     forwarding::EXPECTED,
     TopicConfigKey {
         name: "ottla.flush",

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::forwarding::check_forwarding;
+use super::key_index::own_default;
 use super::resolved::ConfigValues;
 use super::{ConfigValue, TopicConfig, TopicConfigDefaults, TopicConfigKey, topic_key};
 use ottla_protocol::extensions::lookup::KEY_INDEX;
@@ -48,7 +49,7 @@ impl TopicConfigDefaults {
         &self,
         overrides: &BTreeMap<String, String>,
     ) -> Result<TopicConfig, InvalidConfig> {
-        let mut values = self.values().clone();
+        let mut values = self.defaults_with(overrides);
         let keys = overrides
             .keys()
             .map(|name| find_key(name))
@@ -84,11 +85,29 @@ impl TopicConfigDefaults {
     ) -> Option<ConfigValue> {
         let key = topic_key(name)?;
         let own = overrides.get(name).and_then(|text| parse(key, text).ok());
-        own.or_else(|| self.values().get(key).cloned())
+        let default = || {
+            let default = self.values().get(key)?;
+            Some(own_default(overrides, name, default).unwrap_or_else(|| default.clone()))
+        };
+        own.or_else(default)
+    }
+
+    fn defaults_with(&self, overrides: &BTreeMap<String, String>) -> ConfigValues {
+        let mut values = self.values().clone();
+        let names = ["cleanup.policy", "retention.bytes", "retention.ms"];
+        for key in names.into_iter().filter_map(topic_key) {
+            if let Some(own) = values
+                .get(key)
+                .and_then(|it| own_default(overrides, key.name, it))
+            {
+                values.set(key, own);
+            }
+        }
+        values
     }
 
     pub(super) fn merged(&self, overrides: &BTreeMap<String, String>) -> ConfigValues {
-        let mut values = self.values().clone();
+        let mut values = self.defaults_with(overrides);
         for (name, text) in overrides {
             if let Some(key) = topic_key(name)
                 && let Ok(value) = parse(key, text)

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIONS};
+use ottla_protocol::extensions::lookup::KeyIndex;
+use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +15,7 @@ use super::{
 use crate::config::{GrowthConfig, MirrorConfig, uses_growth};
 use crate::doubling::PartitionHold;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
-use crate::record::{ConfigRecord, MetadataRecord};
+use crate::record::{ConfigRecord, EARLIER_COUNTS_LEVEL, MetadataRecord};
 use crate::topic_name::is_internal;
 
 /// A step of a doubling. It has no effect if the topic has changed since the controller looked at it.
@@ -122,7 +124,9 @@ fn add_with_holds(
         .iter()
         .filter(|it| it.result.is_ok() && !validate_only)
     {
-        let Some(topic) = image.topic(&outcome.name).filter(|it| can_grow(it)) else {
+        let topic = image.topic(&outcome.name);
+        records.extend(topic.and_then(|it| count_record(image, it)));
+        let Some(topic) = topic.filter(|it| can_grow(it)) else {
             continue;
         };
         let count = wanted
@@ -151,6 +155,19 @@ fn add_with_holds(
         records.clear();
     }
     (records, outcomes)
+}
+
+/// Notes the number of partitions of a topic that gets more, if jobs or lookups depend on it.
+fn count_record(image: &MetadataImage, topic: &TopicImage) -> Option<MetadataRecord> {
+    let earlier = topic.configs.get(EARLIER_PARTITION_COUNTS);
+    let is_needed = earlier.is_some() || can_grow(topic) || topic.key_index() != KeyIndex::None;
+    let is_mirror = MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror);
+    if !is_needed || is_mirror || image.broker_below(EARLIER_COUNTS_LEVEL).is_some() {
+        return None;
+    }
+    let count = topic.partitions.len();
+    let counts = earlier.map_or(count.to_string(), |it| format!("{it},{count}"));
+    Some(config_record(topic, EARLIER_PARTITION_COUNTS, Some(counts)))
 }
 
 /// A mirror gets its partitions, and the offsets of its groups, from its source.
@@ -183,6 +200,11 @@ pub(super) fn settle_growth(
         Some(hold) => next.insert(HELD_PARTITIONS.to_owned(), hold.clone()),
         None => next.remove(HELD_PARTITIONS),
     };
+    // Tools replace all configs with those of a file, which cannot know this one.
+    if let Some(counts) = topic.and_then(|it| it.configs.get(EARLIER_PARTITION_COUNTS)) {
+        next.entry(EARLIER_PARTITION_COUNTS.to_owned())
+            .or_insert_with(|| counts.clone());
+    }
     let requested = next
         .get(REQUESTED_PARTITIONS)
         .and_then(|it| it.trim().parse::<usize>().ok());
@@ -269,6 +291,8 @@ mod tests {
         assert!(step(&mut harness, 4, GrowthStep::Release(vec![4, 5, 6, 7])));
         assert!(!step(&mut harness, 8, double()));
         assert_eq!(harness.state().partition_count(), 8);
+        let counts = harness.state().topic("t").unwrap().earlier_counts();
+        assert_eq!(Vec::from_iter(counts.ancestors(7)), [3, 1]);
     }
 
     #[test]
@@ -288,7 +312,10 @@ mod tests {
         );
         let mut next = Configs::from([(REQUESTED_PARTITIONS.to_owned(), "9".to_owned())]);
         settle_growth(harness.state(), "t", &mut next).unwrap();
-        assert_eq!(Vec::from_iter(next.keys()), [HELD_PARTITIONS]);
+        assert_eq!(
+            Vec::from_iter(next.keys()),
+            [EARLIER_PARTITION_COUNTS, HELD_PARTITIONS]
+        );
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_protocol::extensions::links::is_mirror_config;
+use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
 use ottla_protocol::extensions::tenants::{
     POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE, POLICY_PATTERN, list_items,
 };
@@ -173,6 +174,7 @@ fn parse_default(text: &str, bounds: &[Bound]) -> Result<(String, String), Strin
     } else {
         // Whoever sets these on a topic needs further permissions, which a default would bypass.
         let is_guarded = is_job_config(name) || is_mirror_config(name) || name == RESTORING;
+        let is_guarded = is_guarded || name == EARLIER_PARTITION_COUNTS;
         if is_guarded || topic_key(name).is_some_and(|it| it.visibility == ConfigVisibility::Hidden)
         {
             return Err(format!(

@@ -3,8 +3,8 @@
 //! A program stops when it reads a record that it does not know. So each broker registers the newest level that it reads, and
 //! nothing writes a record of a level that some registered broker does not read.
 //!
-//! Level 11 adds partitions that have a replica and a witness on one broker while they move. All other records have level 10 or
-//! lower. A stored registration can name a lower level, but its broker can only come
+//! Level 11 adds partitions that have a replica and a witness on one broker while they move, and the topic config
+//! `ottla.earlier.partition.counts`. All other records have level 10 or lower. A stored registration can name a lower level, but its broker can only come
 //! back with a program that reads level 10.
 
 /// The newest record level that this program reads.
@@ -12,3 +12,6 @@ pub const RECORD_LEVEL: i16 = 11;
 
 /// The level that every broker of a cluster reads. It is that of release 0.3.0.
 pub const RECORD_LEVEL_MIN: i16 = 10;
+
+/// An older controller would reject each change of the configs of a topic that has its earlier numbers of partitions.
+pub(crate) const EARLIER_COUNTS_LEVEL: i16 = 11;

@@ -105,6 +105,8 @@ pub struct TableStatus {
     pub expired_rows: u64,
     /// Why the table is not maintained as it should be.
     pub maintenance_error: Option<String>,
+    /// The request for a flush after which the writer has last loaded the table. It is empty if there was none.
+    pub flush: Option<String>,
     /// The value of the config `ottla.job.view`, which can be large.
     #[serde(skip)]
     pub view: Option<Arc<str>>,

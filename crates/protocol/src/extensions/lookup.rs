@@ -17,6 +17,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
+use super::partition_counts::EarlierCounts;
 use crate::{ErrorCode, Offset};
 
 pub const LOOKUP_TAG: i32 = 10_000;
@@ -74,7 +75,9 @@ pub struct LookupReport {
     pub partitions: usize,
     /// Whether the topic rejects the key in all other partitions.
     pub is_only_partition: bool,
-    /// What the broker has read to find the records. Quotas count it.
+    #[serde(skip_serializing_if = "EarlierCounts::is_empty")]
+    pub earlier_counts: EarlierCounts,
+    /// What the broker has read to find the records.
     pub read_bytes: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<IndexStatus>,
@@ -109,7 +112,7 @@ pub enum LookupProblem {
     )]
     NeedsPartition,
     #[error(
-        "the topic grows by doubling, which moves keys to other partitions: leave out the partitioner"
+        "an offset belongs to one partition, but keys move when this topic gets more partitions: name the partition"
     )]
     KeysMove,
     #[error("the offset {offset} is beyond the partition's last offset, which is {last}")]
@@ -159,6 +162,14 @@ impl LookupRequest {
             min_offset: Offset(from.try_get_i64().ok()?),
             key: from,
         })
+    }
+}
+
+impl LookupReport {
+    /// What quotas count besides the returned records. A user cannot choose the size of the batches, so a lookup in one of
+    /// 1 MiB counts as much as fetching one of the producers' default size.
+    pub fn charged_bytes(&self) -> usize {
+        self.read_bytes / 64
     }
 }
 

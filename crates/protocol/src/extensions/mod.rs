@@ -6,7 +6,8 @@
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
 //!   that they return. `capture_definition` has the part for captures.
-//! - [`lookup`] defines the Fetch request that finds the records of a key.
+//! - [`lookup`] defines the Fetch request that finds the records of a key, and [`partition_counts`] says where the
+//!   earlier ones are after a topic has grown.
 //! - [`state`] lists the kinds of state, and which of them backups and links contain.
 
 pub mod backlog_report;
@@ -23,6 +24,7 @@ pub mod links;
 pub mod lookup;
 pub mod memory_report;
 pub mod network_report;
+pub mod partition_counts;
 pub mod placement;
 pub mod recovery;
 pub mod state;

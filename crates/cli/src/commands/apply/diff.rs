@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::admin::QuotaEntityParts;
 use ottla_metadata::acl::{AclEntry, Operation, Permission, ResourceType};
+use ottla_protocol::extensions::growth::PARTITIONS_MAX;
+use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
 use serde_json::{Value, json};
 
 use super::definitions::{ClusterDefinitions, DefinitionKind, QuotaValues, TopicDefinition};
@@ -61,10 +63,9 @@ pub(super) fn diff(
             continue;
         };
         // The file says with how many partitions such a topic begins.
-        let may_have_grown = [old, new].iter().any(|it| {
-            it.configs
-                .contains_key(ottla_protocol::extensions::growth::PARTITIONS_MAX)
-        });
+        let may_have_grown = [old, new]
+            .iter()
+            .any(|it| it.configs.contains_key(PARTITIONS_MAX));
         match old.partitions.zip(new.partitions) {
             Some((old, new)) if new < old && !may_have_grown => {
                 rejections.push(format!(
@@ -90,7 +91,9 @@ pub(super) fn diff(
                  replication-factor from the file"
             ));
         }
-        let configs = changed(&old.configs, &new.configs);
+        let mut configs = changed(&old.configs, &new.configs);
+        // The controller maintains it.
+        configs.retain(|it| it.0 != EARLIER_PARTITION_COUNTS || it.1.is_none());
         changes.extend(
             (!configs.is_empty()).then(|| PlannedChange::AlterConfigs(name.clone(), configs)),
         );

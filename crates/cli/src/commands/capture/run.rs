@@ -321,6 +321,8 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
     let exception = held.map_or(String::new(), |(partition, offset)| {
         format!(", except for those after an open transaction, such as at offset {offset} of {partition}: flush again when it has ended")
     });
+    let flush_of = |it: &JobDescription| it.table().and_then(|it| it.flush.clone());
+    let earlier = flush_of(&client.admin().describe_job(job.clone()).await?);
     update(
         client,
         job,
@@ -352,7 +354,11 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
                 next(partition).map_or(end.0.max(1).unsigned_abs(), |it| scan::span(&(it..*end)))
             })
             .sum();
-        if left == 0 {
+        // The offsets can be from before someone removed the table.
+        let described = patience.describe(client, job).await?;
+        if left == 0
+            && (earlier.is_none() || flush_of(&described).is_some_and(|it| Some(it) != earlier))
+        {
             message!(
                 "the table of {} has all records of {}{exception}",
                 job.name,
@@ -363,7 +369,6 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
         let (total, countdown) =
             progress.get_or_insert_with(|| (left, Countdown::start("capturing", left)));
         countdown.set(total.saturating_sub(left));
-        patience.describe(client, job).await?;
         sleep(CHECK_INTERVAL).await;
     }
 }

@@ -92,10 +92,10 @@ impl ViewCaptureArgs {
             .get(CAPTURE_RETENTION)
             .is_some_and(|it| it != "-1")
         {
-            message!(
-                "warning: the table has a retention, so the view lacks the keys that have not changed for that long, \
-                 and can show an earlier row of a key if its timestamps are out of order"
-            );
+            return Err(CommandError::Failed(format!(
+                "capture {name} has a retention, so the view would lack keys, or show their earlier rows: create a capture \
+                 without --retention for the view"
+            )));
         }
         let view_name = self
             .view_name

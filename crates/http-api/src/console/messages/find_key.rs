@@ -7,7 +7,7 @@ use futures::TryStreamExt;
 use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_client::admin::TransactionOutcome;
-use ottla_client::consumer::{KeyLookup, KeyPlace, LookupError, LookupPage};
+use ottla_client::consumer::{KeyLookup, KeyPages, KeyPlace, LookupError, LookupPage};
 use ottla_metadata::image::TopicImage;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::KeyIndex;
@@ -113,12 +113,12 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
             format!("The lookup has failed: {error}."),
         )
     };
-    let mut pages = visit
+    let KeyPages { mut pages, order } = visit
         .client()
         .look_up(&topic.name, place, &lookup)
         .await
         .map_err(failed)?;
-    let (mut parts, mut count) = (Vec::new(), 0);
+    let (mut parts, mut count, mut found_in) = (Vec::new(), 0, Vec::new());
     while let Some(page) = pages.try_next().await.map_err(failed)? {
         let number = page.partition.partition.to_string();
         let link = |after: Offset| {
@@ -126,7 +126,9 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         };
         if page.is_empty() {
             continue;
-        } else if parts.len() >= SHOWN_PARTITIONS_MAX {
+        }
+        found_in.push(page.partition.partition);
+        if parts.len() >= SHOWN_PARTITIONS_MAX {
             parts.push(html! { p.buttons { a.button href=(link(Offset::NONE)) { "Show partition " (number) } } });
             continue;
         }
@@ -136,7 +138,7 @@ async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageErr
         parts.push(html! { (records) @if let Some(next) = next { p.buttons { a.button rel="next" href=(next) { "Newer" } } } });
     }
     Ok(html! {
-        @if parts.len() > 1 { (warning("The key is in several partitions, whose records have no order among each other.")) }
+        @if !order.is_ordered(&found_in) { (warning("The key is in several partitions, whose records have no order among each other.")) }
         @if count > 0 { (headings(&RecordColumns::default())) }
         @for part in parts { (part) }
         p.summary role="status" { @if count == 0 { "No committed record has this key." @if formats.key == DataFormat::Auto { " If the keys are numbers or other binary data, choose their type." } } @else { (counted(count, "record")) "." } }

@@ -28,7 +28,7 @@ pub(in crate::gateway) async fn poll(call: Arc<GatewayCall>) -> GatewayResult {
         return Ok(rejection(&error));
     }
     let instance = InstanceInUse::of(&call)?;
-    let _turn = call.service().begin_read()?;
+    let _turn = call.service().reads.begin(&call)?;
     let request = {
         let mut state = instance.lock().await?;
         let format = EmbeddedFormat::accepted(&call.headers, Some(state.options.format))?;

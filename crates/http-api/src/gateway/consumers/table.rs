@@ -85,12 +85,9 @@ impl ConsumerTable {
                 self.count_max
             )));
         }
-        let (sign_in, caller) = (&call.admission.services.sign_in, &call.admission.caller);
+        let sign_in = &call.admission.services.sign_in;
         let own = instances.keys().filter(|it| it.0 == key.0).count();
-        // Without users, all clients are the same principal.
-        if (caller.method.is_some() || sign_in.has_users())
-            && own >= share_of(self.count_max, instances.len() - own)
-        {
+        if call.is_one_of_many_users() && own >= share_of(self.count_max, instances.len() - own) {
             return Err(GatewayErrorCode::Busy.because(format!(
                 "Your {own} consumer instances are your share of this broker's limit \
                  (ottla.gateway.consumers.max={}). Delete unused instances, or use another broker.",
@@ -99,7 +96,7 @@ impl ConsumerTable {
         }
         let account = sign_in.users.account(&key.0.name);
         let instance = Arc::new(ConsumerInstance {
-            account: account.filter(|_| caller.method == Some("Basic")),
+            account: account.filter(|_| call.admission.caller.method == Some("Basic")),
             key: key.clone(),
             state: tokio::sync::Mutex::new(Some(state)),
             usage: Mutex::new((0, Instant::now())),

@@ -122,12 +122,13 @@ impl Lookup {
         call.peer.used_topics.add(topic.id, TopicUse::Consume);
         self.report.partitions = topic.partitions.len();
         self.report.is_only_partition = topic.partitions.len() == 1 || topic.has_expected_offsets();
+        self.report.earlier_counts = topic.earlier_counts();
         let has_offset = self.from > Offset::ZERO || self.request.min_offset >= Offset::ZERO;
         match self.request.choice {
             PartitionChoice::First if has_offset && !self.report.is_only_partition => {
                 Err(LookupProblem::NeedsPartition.into())
             }
-            PartitionChoice::Partitioner if topic.grows_by_doubling() => {
+            PartitionChoice::Partitioner if topic.may_have_moved_keys() => {
                 Err(LookupProblem::KeysMove.into())
             }
             _ => Ok(replica(call, topic, number)
@@ -152,7 +153,7 @@ impl Lookup {
             records_max: self.request.records_max.clamp(1, PAGE_RECORDS_MAX) as usize,
             record_bytes_max: self.broker.fetches.readers.record_bytes_max(),
         };
-        let answer = match self.wait_until_stable(partition).await {
+        let answer = match self.wait_until_stable(partition, &query).await {
             Ok(()) => self.broker.look_up_key(partition, epoch, &query).await,
             Err(problem) => Err(problem),
         };
@@ -163,7 +164,7 @@ impl Lookup {
         }
         let (answer, marks) = (answer?, partition.watermarks());
         (self.report.read_through, self.report.more) = (answer.read_through.0, answer.more);
-        self.report.read_bytes = answer.read_bytes;
+        self.report.read_bytes += answer.read_bytes;
         let records = Vec::from_iter(answer.records.iter().map(|it| it.to_bytes())).concat();
         self.broker.metrics.fetches.read_from_leader(records.len());
         Ok(FetchPartitionResponse {
@@ -181,8 +182,13 @@ impl Lookup {
         })
     }
 
-    /// The offset before the fetch offset must be stable too, or the answer would end before it begins.
-    async fn wait_until_stable(&self, partition: &Partition) -> Result<(), LookupProblem> {
+    /// The offset before the fetch offset must be stable too, or the answer would end before it begins. So must the key's
+    /// records, because a producer learns of its commit before the partition does.
+    async fn wait_until_stable(
+        &mut self,
+        partition: &Partition,
+        query: &KeyQuery,
+    ) -> Result<(), LookupProblem> {
         let log_end = partition.watermarks().log_end_offset;
         if self.from > log_end {
             return Err(LookupProblem::BeyondEnd {
@@ -191,25 +197,34 @@ impl Lookup {
             });
         }
         let offset = self.request.min_offset.max(Offset(self.from.0 - 1));
+        if !self.becomes_stable(partition, offset).await {
+            return Err(LookupProblem::NotStable {
+                offset: offset.0,
+                last: partition.stable_end().0 - 1,
+            });
+        }
+        let unstable = self.broker.unstable_key(partition, query).await?;
+        self.report.read_bytes = unstable.read_bytes;
+        if self.becomes_stable(partition, unstable.offset).await {
+            return Ok(());
+        }
+        Err(LookupProblem::Unavailable {
+            reason: format!(
+                "it may have a record that is hidden until the transaction at offset {} has ended",
+                partition.stable_end()
+            ),
+        })
+    }
+
+    async fn becomes_stable(&self, partition: &Partition, offset: Offset) -> bool {
         let is_over = || partition.stable_end() > offset || !partition.is_leader();
         if offset < Offset::ZERO || is_over() {
-            return Ok(());
+            return true;
         }
         let waiter = PartitionWaiter::new();
         let _registration = partition.register_waiter(&waiter);
-        if self
-            .broker
-            .fetches
-            .purgatory
-            .wait(&waiter, self.deadline, is_over)
-            .await
-        {
-            return Ok(());
-        }
-        Err(LookupProblem::NotStable {
-            offset: offset.0,
-            last: partition.stable_end().0 - 1,
-        })
+        let purgatory = &self.broker.fetches.purgatory;
+        purgatory.wait(&waiter, self.deadline, is_over).await
     }
 
     fn finish(
