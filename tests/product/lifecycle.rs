@@ -1,8 +1,13 @@
 //! Every kind of state, through every operation: use, change, operation, check. The state is that of
 //! [`live`], in a primary with a standby.
 //!
+//! The other modules test features that meet on one topic.
+//!
 //! With `LIFECYCLE_SEED`, one more case runs a random sequence of operations. The suite `upgrade` covers upgrades.
 
+mod doubling;
+mod event_store;
+mod event_types;
 mod live;
 
 use std::collections::BTreeSet;
@@ -46,6 +51,9 @@ const OPERATIONS: [Operation; 9] = [
 
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
+    doubling::add(&mut suite);
+    event_store::add(&mut suite);
+    event_types::add(&mut suite);
     suite.standalone("state_survives_five_switchovers_under_load", || {
         run(&[Switchover; 5])
     });

@@ -33,6 +33,8 @@ pub struct TestTransactionalProducer {
     partition: i32,
     id: i64,
     epoch: i16,
+    /// The key of the records.
+    pub key: Option<String>,
 }
 
 impl TestTransactionalProducer {
@@ -54,6 +56,7 @@ impl TestTransactionalProducer {
             partition,
             id: -1,
             epoch: -1,
+            key: None,
         };
         let deadline = Instant::now() + COORDINATOR_MAX;
         while !producer.init().await {
@@ -120,7 +123,7 @@ impl TestTransactionalProducer {
         };
         let mut builder = BatchBuilder::new(Compression::None).with_producer(stamp);
         for _ in 0..records {
-            builder.push(0, None, Some(value), &[]);
+            builder.push(0, self.key.as_deref().map(str::as_bytes), Some(value), &[]);
         }
         let batch = builder.build().expect("nothing is compressed");
         batch.to_bytes()

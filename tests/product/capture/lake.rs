@@ -13,16 +13,16 @@ use tempfile::TempDir;
 
 use crate::product::common::job_broker::JobBroker;
 
-pub(super) struct Lake(pub(super) TempDir);
+pub(crate) struct Lake(pub(crate) TempDir);
 
 impl Lake {
-    pub(super) fn start() -> (Lake, JobBroker) {
+    pub(crate) fn start() -> (Lake, JobBroker) {
         let lake = Lake(tempfile::tempdir().unwrap());
         let broker = lake.broker(&[]);
         (lake, broker)
     }
 
-    pub(super) fn broker(&self, settings: &[(&str, &str)]) -> JobBroker {
+    pub(crate) fn broker(&self, settings: &[(&str, &str)]) -> JobBroker {
         let url = format!("file://{}", self.0.path().display());
         JobBroker::with_settings(
             &[
@@ -36,23 +36,23 @@ impl Lake {
         )
     }
 
-    pub(super) fn path(&self, below: &str) -> PathBuf {
+    pub(crate) fn path(&self, below: &str) -> PathBuf {
         self.0.path().join("c").join(below)
     }
 
-    pub(super) fn version(&self) -> u64 {
+    pub(crate) fn version(&self) -> u64 {
         fs::read_to_string(self.path("metadata/version-hint.text"))
             .unwrap()
             .parse()
             .unwrap()
     }
 
-    pub(super) fn metadata(&self) -> Vec<u8> {
+    pub(crate) fn metadata(&self) -> Vec<u8> {
         fs::read(self.path(&format!("metadata/v{}.metadata.json", self.version()))).unwrap()
     }
 
     /// Changes the table as another program would.
-    pub(super) fn commit(&self, change: impl FnOnce(&mut Value)) {
+    pub(crate) fn commit(&self, change: impl FnOnce(&mut Value)) {
         let mut metadata = serde_json::from_slice(&self.metadata()).unwrap();
         change(&mut metadata);
         fs::write(
@@ -62,12 +62,12 @@ impl Lake {
         .unwrap();
     }
 
-    pub(super) fn table(&self) -> TableMetadata {
+    pub(crate) fn table(&self) -> TableMetadata {
         TableMetadata::parse(&self.metadata()).unwrap()
     }
 
     /// Those of the current snapshot.
-    pub(super) fn files(&self) -> Vec<PathBuf> {
+    pub(crate) fn files(&self) -> Vec<PathBuf> {
         self.table()
             .current_snapshot()
             .map(files_of)
@@ -75,7 +75,7 @@ impl Lake {
     }
 
     /// Flushes the capture, and returns this column of all rows, sorted.
-    pub(super) fn column(&self, broker: &JobBroker, name: &str) -> Vec<String> {
+    pub(crate) fn column(&self, broker: &JobBroker, name: &str) -> Vec<String> {
         broker.run("capture flush c");
         let table = self.table();
         table
@@ -99,7 +99,7 @@ fn files_of(snapshot: &Snapshot) -> Vec<PathBuf> {
 }
 
 /// As a reader does, it finds the column in each file by its ID.
-pub(super) fn column_of(table: &TableMetadata, snapshot: &Snapshot, name: &str) -> Vec<String> {
+pub(crate) fn column_of(table: &TableMetadata, snapshot: &Snapshot, name: &str) -> Vec<String> {
     let columns = table.columns().unwrap().columns;
     let (id, mut values) = (
         columns.iter().find(|it| it.name == name).map(|it| it.id),

@@ -4,7 +4,7 @@ mod capture_seams;
 mod captures;
 mod columns;
 mod compressed;
-mod lake;
+pub(crate) mod lake;
 mod maintenance;
 
 use ottla_tests::Suite;
