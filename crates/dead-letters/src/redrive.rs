@@ -9,6 +9,8 @@ use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
 use ottla_platform::work::blocking;
+use ottla_protocol::extensions::partition_counts::EarlierCounts;
+use ottla_protocol::partitioner::key_hashes;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 use ottla_protocol::{Offset, TopicId};
 
@@ -66,6 +68,8 @@ pub struct Redrive<'a> {
     /// By target, whether its records reach a compacted topic.
     compacted: BTreeMap<String, bool>,
     newer: WatchedKeys,
+    /// By topic that records come from, its earlier and its present numbers of partitions.
+    partition_counts: BTreeMap<String, (EarlierCounts, usize)>,
     other_readers: OtherReaders,
     /// As planned: the number of letters by the topic that their records come from.
     pub sources: BTreeMap<String, usize>,
@@ -88,6 +92,7 @@ impl<'a> Redrive<'a> {
             job_input: None,
             compacted: BTreeMap::new(),
             newer: WatchedKeys::default(),
+            partition_counts: BTreeMap::new(),
             other_readers: OtherReaders::default(),
             sources: BTreeMap::new(),
             producer: None,
@@ -229,11 +234,48 @@ impl<'a> Redrive<'a> {
                     self.newer.watch(target, key, Offset::ZERO)?;
                 }
                 if self.trusted.contains(&*origin.topic) {
+                    self.count_partitions(&origin.topic).await?;
+                    for later in self.later_places(&origin, key) {
+                        self.newer.watch(later, key, Offset::ZERO)?;
+                    }
                     self.newer.watch(origin, key, first.offset)?;
                 }
             }
         }
         self.read_newer().await
+    }
+
+    async fn count_partitions(&mut self, topic: &str) -> Result<(), LetterError> {
+        if !self.partition_counts.contains_key(topic)
+            && let Some(found) = self.queue.topic_named(topic).await?
+        {
+            let count = found.partitions.len();
+            let earlier = self
+                .queue
+                .client
+                .admin()
+                .earlier_counts(topic, count)
+                .await?;
+            self.partition_counts
+                .insert(topic.to_owned(), (earlier, count));
+        }
+        Ok(())
+    }
+
+    /// The partitions to which a key may have moved from this one when its topic got more.
+    fn later_places(&self, origin: &TopicPartition, key: &[u8]) -> Vec<TopicPartition> {
+        let Some((earlier, count @ 2..)) = self.partition_counts.get(&*origin.topic) else {
+            return Vec::new();
+        };
+        let homes = key_hashes(key).map(|it| (it as usize % count) as i32);
+        let has_moved = !homes.contains(&origin.partition);
+        let is_later = |it: &i32| {
+            earlier.is_ancestor(origin.partition, *it) || has_moved && homes.contains(it)
+        };
+        let later = (0..).take(*count).filter(is_later);
+        later
+            .map(|it| TopicPartition::new(origin.topic.clone(), it))
+            .collect()
     }
 
     async fn read_newer(&mut self) -> Result<(), LetterError> {
@@ -260,8 +302,13 @@ impl<'a> Redrive<'a> {
             .newer
             .newest(target, key)
             .filter(|it| *target != origin && it.timestamp >= letter.record.timestamp);
+        let later = self.later_places(&origin, key);
+        let in_later = later
+            .iter()
+            .find_map(|it| Some((it, self.newer.newest(it, key)?)));
         let (partition, newer) = in_origin
             .map(|it| (&origin, it))
+            .or(in_later)
             .or(in_target.map(|it| (target, it)))?;
         Some(format!(
             "its key has a newer record at offset {} of {partition}, so a redrive would bring an old value back to a \

@@ -205,6 +205,19 @@ pub(super) fn settle_growth(
         next.entry(EARLIER_PARTITION_COUNTS.to_owned())
             .or_insert_with(|| counts.clone());
     }
+    let is_compacted = |it: &Configs| {
+        it.get("cleanup.policy")
+            .is_some_and(|it| it.contains("compact"))
+    };
+    if is_compacted(next)
+        && topic.is_some_and(|it| !is_compacted(&it.configs) && !it.earlier_counts().is_empty())
+    {
+        let text = format!(
+            "topic {name} has doubled, so it cannot become compacted: the older records of a moved key would never be replaced. \
+             Copy it to a compacted topic instead, for example with `ottla function create --jq .`"
+        );
+        return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
+    }
     let requested = next
         .get(REQUESTED_PARTITIONS)
         .and_then(|it| it.trim().parse::<usize>().ok());
