@@ -9,6 +9,7 @@ mod doubling;
 mod event_store;
 mod event_types;
 mod live;
+mod pairs;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -54,6 +55,7 @@ pub(crate) fn suite() -> Suite {
     doubling::add(&mut suite);
     event_store::add(&mut suite);
     event_types::add(&mut suite);
+    pairs::add(&mut suite);
     suite.standalone("state_survives_five_switchovers_under_load", || {
         run(&[Switchover; 5])
     });

@@ -48,6 +48,8 @@ class Webhook(socketserver.ThreadingTCPServer):
         self.url = f"http://127.0.0.1:{self.server_address[1]}/"
         self.checksums: dict[int, int] = {}
         self.rejected_offset = -1
+        # If it is set, it gets the headers and the body of each request.
+        self.requests: dict[int, tuple[dict[bytes, bytes], bytes]] | None = None
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, request: object, client_address: object) -> None:
@@ -64,6 +66,8 @@ class WebhookConnection(socketserver.StreamRequestHandler):
             length, offset = int(headers[b"content-length"]), int(headers[b"ottla-offset"])
             if len(body := self.rfile.read(length)) == length:
                 self.server.checksums[offset] = zlib.crc32(body)
+                if self.server.requests is not None:
+                    self.server.requests[offset] = headers, body
             status = b"422 No" if offset == self.server.rejected_offset else b"200 OK"
             self.wfile.write(b"HTTP/1.1 " + status + b"\r\ncontent-length: 0\r\n\r\n")
 

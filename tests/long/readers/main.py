@@ -1,4 +1,4 @@
-"""Reads compressed records through every feature. The cases need a release build, Java and kcat."""
+"""Reads records through every feature. The cases need a release build, Java and kcat."""
 
 import base64
 import contextlib
@@ -21,6 +21,7 @@ import pyarrow.parquet
 from broker import Broker, Load
 from common.confinement import limit_memory
 from common.lab import CannotRun, Lab, check, kill, require, say, uninterrupted_cleanup, until
+from event_types import event_types
 from pyiceberg.table import StaticTable
 
 MEMORY_MIB = 256
@@ -211,11 +212,11 @@ def times(lab: Lab) -> None:
         say(f"| {name} | {' | '.join(cells)} |")
 
 
-CASES = [confined, times]
+CASES = [confined, times, event_types]
 
 if __name__ == "__main__":
     chosen = [it for it in CASES if [it.__name__] == sys.argv[1:]]
     if not chosen:
-        sys.exit("usage: tests/long/readers/run CASE\n" + "\n".join(f"  {it.__name__:10} {it.__doc__}" for it in CASES))
+        sys.exit("usage: tests/long/readers/run CASE\n" + "\n".join(f"  {it.__name__:12} {it.__doc__}" for it in CASES))
     with uninterrupted_cleanup() as cleanup:
         chosen[0](Lab(cleanup))

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use ottla_protocol::partitioner::partition_for_key;
 use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::registry::RegistryClient;
+use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
 use ottla_tests::{Suite, standalone_cases};
 
 use crate::product::common::job_broker::JobBroker;
-use crate::product::common::run::SETTLED_WITHIN;
+use crate::product::common::records::RecordAccess;
+use crate::product::common::run::{SETTLED_WITHIN, json_of};
 
 const KEYS: usize = 20;
 /// Of each key before the first doubling, so that a job needs much longer for the parent than for its children.
@@ -20,6 +23,9 @@ pub(super) fn add(suite: &mut Suite) {
         a_read_model_that_is_rebuilt_equals_the_one_that_was_built_live,
         a_subscription_replays_each_key_in_order,
         a_lookup_has_one_newest_record_and_one_history,
+        a_clone_and_a_restored_topic_keep_the_order,
+        a_redrive_finds_the_newer_record_of_a_key_that_has_moved,
+        jobs_pass_the_transactions_at_the_end_of_a_parent,
         a_lookup_with_a_partitioner_finds_keys_from_before_partitions_were_added,
     );
 }
@@ -76,16 +82,19 @@ fn a_read_model_that_is_rebuilt_equals_the_one_that_was_built_live() {
     write_and_double_twice(&broker);
     let line = "create again --topic in --to rebuilt --from earliest";
     broker.function(line, program).succeed();
+    expect_histories(&broker, "out");
+    expect_histories(&broker, "rebuilt");
+}
+
+fn expect_histories(broker: &JobBroker, topic: &str) {
     let expected = Vec::from_iter((0..KEYS).map(history_of));
-    for topic in ["out", "rebuilt"] {
-        let records = until("all results are written", SETTLED_WITHIN, || {
-            Some(broker.records(topic)).filter(|it| it.len() >= expected.concat().len())
-        });
-        for (key, expected) in expected.iter().enumerate() {
-            let own = records.iter().filter(|it| it["key"] == format!("k{key}"));
-            let values = Vec::from_iter(own.map(|it| it["value"].as_str().unwrap_or("NULL")));
-            assert_eq!(values, *expected, "key {key} in {topic}");
-        }
+    let records = until("all results are written", SETTLED_WITHIN, || {
+        Some(broker.records(topic)).filter(|it| it.len() >= expected.concat().len())
+    });
+    for (key, expected) in expected.iter().enumerate() {
+        let own = records.iter().filter(|it| it["key"] == format!("k{key}"));
+        let values = Vec::from_iter(own.map(|it| it["value"].as_str().unwrap_or("NULL")));
+        assert_eq!(values, *expected, "key {key} in {topic}");
     }
 }
 
@@ -131,9 +140,9 @@ fn a_subscription_replays_each_key_in_order() {
 }
 
 /// The values in the response, where a tombstone is `NULL`.
-fn looked_up(broker: &JobBroker, query: &str) -> Vec<String> {
+fn looked_up(broker: &JobBroker, topic: &str, query: &str) -> Vec<String> {
     let answer =
-        RegistryClient::of(&broker.0).get(&format!("/topics/in/lookup?decode=false&{query}"));
+        RegistryClient::of(&broker.0).get(&format!("/topics/{topic}/lookup?decode=false&{query}"));
     let pages = answer["partitions"].as_array().unwrap().iter();
     let records = pages.flat_map(|it| it["records"].as_array().unwrap());
     records
@@ -147,9 +156,9 @@ fn a_lookup_has_one_newest_record_and_one_history() {
     write_and_double_twice(&broker);
     for key in 0..KEYS {
         for place in ["", "&partitioner=murmur2"] {
-            let newest = looked_up(&broker, &format!("key=k{key}{place}"));
+            let newest = looked_up(&broker, "in", &format!("key=k{key}{place}"));
             assert_eq!(newest, [newest_of(key).unwrap_or("NULL")]);
-            let history = looked_up(&broker, &format!("key=k{key}&history=true{place}"));
+            let history = looked_up(&broker, "in", &format!("key=k{key}&history=true{place}"));
             assert_eq!(history, history_of(key));
         }
         let printed = broker
@@ -168,11 +177,91 @@ fn a_lookup_with_a_partitioner_finds_keys_from_before_partitions_were_added() {
     broker.run("topic alter in --partitions 3");
     write(&broker, 1);
     for key in 0..KEYS {
-        let found = looked_up(&broker, &format!("key=k{key}&partitioner=murmur2"));
+        let found = looked_up(&broker, "in", &format!("key=k{key}&partitioner=murmur2"));
         assert_eq!(found, [values_of(key)[1].unwrap_or("1")]);
     }
     broker.expect_error(
         "get in k1 --partitioner murmur2 --after 0",
         "name the partition",
+    );
+}
+
+fn a_clone_and_a_restored_topic_keep_the_order() {
+    let (broker, directory) = (JobBroker::with_settings(&[]), tempfile::tempdir().unwrap());
+    broker.run("config alter topic in --set ottla.key.index=latest");
+    write_and_double_twice(&broker);
+    broker.expect_error(
+        "config alter topic in --set cleanup.policy=compact --yes",
+        "has doubled",
+    );
+    let file = directory.path().join("backup").display().to_string();
+    broker.run("topic clone in cloned");
+    broker.run(&format!("backup {file} --topic in --skip schemas"));
+    broker.run(&format!("restore {file} --topic in --as restored"));
+    for (topic, key) in ["cloned", "restored"]
+        .into_iter()
+        .flat_map(|it| (0..KEYS).map(move |key| (it, key)))
+    {
+        let newest = looked_up(&broker, topic, &format!("key=k{key}&partitioner=murmur2"));
+        assert_eq!(newest, [newest_of(key).unwrap_or("NULL")], "{topic}");
+    }
+    broker
+        .function("create f --topic cloned --to out --from earliest", ".")
+        .succeed();
+    expect_histories(&broker, "out");
+}
+
+fn a_redrive_finds_the_newer_record_of_a_key_that_has_moved() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("config alter topic in --set ottla.partitions.quiet.ms=1000");
+    broker.run("topic create table -c cleanup.policy=compact");
+    let line = "create f --topic in --to table --dead-letters dead";
+    broker
+        .function(line, "if .value == 1 then error end")
+        .succeed();
+    let key = (0..)
+        .map(|it| format!("k{it}"))
+        .find(|it| partition_for_key(it.as_bytes(), 2) == 1)
+        .unwrap();
+    broker.run(&format!("produce in --key {key} --value 1"));
+    broker.expect_reasons("dead", &[""]);
+    broker.run("topic grow in --wait");
+    broker.run(&format!("produce in --key {key} --value 2"));
+    broker.function("update f", ".").succeed();
+    let line = "group dead-letters redrive ottla.job.f";
+    assert_eq!(json_of(&broker.0, line)[0]["redriven"], 0);
+    broker.expect_error(
+        &format!("{line} --execute"),
+        "newer record at offset 0 of in-1",
+    );
+    broker.expect_values("table", &["2"]);
+}
+
+fn jobs_pass_the_transactions_at_the_end_of_a_parent() {
+    let endpoint = TestEndpoint::start(|_, _| status("204 No Content"));
+    let broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &endpoint.url)]);
+    broker.run("config alter topic in --set ottla.partitions.quiet.ms=1000");
+    let RecordAccess { client, runtime } = RecordAccess::at(&broker.0.bootstrap());
+    runtime.block_on(async {
+        let mut producer = TestTransactionalProducer::begin(&client, "t", "in", 0).await;
+        for (value, commits) in [(b"1", true), (b"2", false)] {
+            producer.write(1, value).await;
+            producer.end(commits).await;
+        }
+    });
+    broker.run("topic grow in --wait");
+    broker.run("produce in --partition 1 --value 3");
+    broker
+        .function("create f --topic in --to out --from earliest", ".")
+        .succeed();
+    broker.run(&format!(
+        "push create p --topic in --url {} --order key --from earliest",
+        endpoint.url
+    ));
+    broker.expect_values("out", &["1", "3"]);
+    endpoint.wait_for("3");
+    assert_eq!(
+        ["1", "2"].map(|it| endpoint.requests_with(it).len()),
+        [1, 0]
     );
 }

@@ -68,7 +68,7 @@ def command_line_reads_and_writes_avro_with_logical_types(lab: RegistryLab) -> N
 def command_line_reads_and_writes_protobuf_with_imports(lab: RegistryLab) -> None:
     (order_class,) = _classes(lab, "Order")
     order = order_class(id=-7, to={"city": "Zürau"}, at={"seconds": 0}, counts={"a": 1}, cash=True)
-    expected = {"id": "-7", "to": {"city": "Zürau"}, "at": "1970-01-01T00:00:00Z", "counts": {"a": 1}, "cash": True}
+    expected = {"id": -7, "to": {"city": "Zürau"}, "at": "1970-01-01T00:00:00Z", "counts": {"a": 1}, "cash": True}
     serializer = ProtobufSerializer(order_class, lab.registry())
     _round_trip(lab, serializer, _reader(lab, order_class), order, expected, "--value-message", "Order")
 

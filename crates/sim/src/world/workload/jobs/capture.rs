@@ -25,7 +25,7 @@ use crate::world::workload::{random_below, random_duration};
 
 const PARTITIONS: i32 = 3;
 const TOPICS: [(&str, i32, &str); 1] = [("raw", PARTITIONS, "")];
-const VALUE_COLUMN: usize = 10;
+const VALUE_COLUMN: usize = 11;
 /// With a short history, replaced files are deleted during the run.
 const SETTINGS: &str = "ottla.capture.interval.ms=700 ottla.capture.history.ms=3000";
 
