@@ -208,7 +208,7 @@ def times(lab: Lab) -> None:
         names = [reader for reader, factor in median if factor == 1]
         if number == 0:
             say(f"| load | {' | '.join(names)} |\n{'|---' * (len(names) + 1)}|")
-        cells = ("fails" if median[it, 10] == math.inf else f"{median[it, 10]:.2f} s, {median[it, 10] / median[it, 1]:.1f}×" for it in names)
+        cells = ("fails" if median[it, 10] == math.inf else f"{median[it, 10]:.2f} s, {median[it, 10] / median[it, 1]:.1f}\N{MULTIPLICATION SIGN}" for it in names)
         say(f"| {name} | {' | '.join(cells)} |")
 
 
