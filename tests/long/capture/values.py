@@ -98,7 +98,7 @@ def captured(site: Site, topic: str) -> list[Any]:
     rows = sorted((row for it in files for row in pyarrow.parquet.read_table(it).to_pylist()), key=lambda it: it["_offset"])
     if errors := [it["_error"] for it in rows if it["_error"]]:
         raise AssertionError(errors[0])
-    return [dict(list(it.items())[10:]) for it in rows]
+    return [dict(list(it.items())[11:]) for it in rows]
 
 
 def avro(lab: Lab) -> None:
@@ -151,7 +151,7 @@ def protobuf_and_json(lab: Lab) -> None:
         site.ottla(f"produce proto --value-format schema --value {value} {option}")
     rows = captured(site, "proto")
     default = {"id": 0, "state": "NEW", "parts": [], "weights": []} | dict.fromkeys(["note", "card", "points", "parent", "empty", "at", "rank"])
-    values = {"id": 2**64 - 1, "state": "PAID", "parts": [(2, b"\xff")], "weights": [0.5], "points": 0, "empty": "{}", "rank": 0}
+    values = {"id": 2**64 - 1, "state": "PAID", "parts": [(2, b"\xff")], "weights": [0.5], "points": 0, "empty": {"_empty": True}, "rank": 0}
     expected = default | values | {"at": EPOCH + datetime.timedelta(microseconds=1_000_002), "parent": rows[0]["parent"]}
     check(rows == [expected, default] and json.loads(rows[0]["parent"])["note"] == "p", "Protobuf comes back equal", rows)
 
@@ -166,5 +166,5 @@ def protobuf_and_json(lab: Lab) -> None:
     schema = {"title": "Order", "type": "object", "properties": properties, "definitions": {"item": item}}
     value = {"any": [1], "child": {}, "counts": {"a": 1}, "items": [{"price": 1.5}, {"price": None}], "note": "n"}
     write(lab, "json", JSONSerializer(json.dumps(schema), registry), [value, {}])
-    rows = captured(site, "json")
+    rows, value = captured(site, "json"), value | {"_undeclared": None}
     check(rows == [value | {"any": "[1]", "child": "{}", "counts": [("a", 1)]}, dict.fromkeys(value)], "JSON comes back equal", rows)
