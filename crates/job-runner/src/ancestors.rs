@@ -1,8 +1,8 @@
 //! Keeps a job from reading a partition before the earlier records of its keys, which a doubling has left in its
 //! [ancestors](ottla_protocol::extensions::partition_counts).
 //!
-//! A partition is readable only after the last such record was written. So the job begins with it when it has passed the
-//! offsets at which the ancestors end at any later time. A job that has begun with a partition never waits there again.
+//! A new partition becomes readable only after the last such record was written. The job then fetches the end offsets of the
+//! ancestors once, and waits until it has committed them. A job that has begun with a partition never waits there again.
 
 use std::collections::BTreeMap;
 

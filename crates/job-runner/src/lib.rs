@@ -11,7 +11,7 @@
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
 //! - [`holds`] tells each replica which records retention and compaction must leave alone.
 //! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
-//! - [`ancestors`] makes the first two of these read the partitions of a topic that has doubled in order.
+//! - [`ancestors`] makes functions and subscriptions read a parent partition before its child.
 //! - [`clients`] lends connections, [`trust`] loads CA certificates, and [`metrics`] reports on all of this.
 
 mod ancestors;

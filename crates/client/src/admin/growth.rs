@@ -37,7 +37,7 @@ impl Admin<'_> {
         }
     }
 
-    /// A user who may not describe the topic's configs learns of none.
+    /// The earlier numbers of partitions of a topic. They are empty for a user who may not describe its configs.
     pub async fn earlier_counts(
         &self,
         topic: &str,

@@ -48,6 +48,7 @@ pub struct KeyLookup {
     pub timeout: Duration,
 }
 
+/// The result of a lookup, with a page for each partition.
 pub struct KeyPages<'a> {
     pub pages: BoxStream<'a, Result<LookupPage, LookupError>>,
     pub order: PartitionOrder,

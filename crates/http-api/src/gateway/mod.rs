@@ -2,7 +2,7 @@
 //! its caller.
 //!
 //! - [`table`]: the paths; [`call`]: what their functions get; [`error`]: how they reject;
-//! - [`service`], [`limits`]: what all requests share;
+//! - [`service`], [`limits`]: what all requests share; [`turns`]: each user's share of the concurrent reads;
 //! - [`topics`]: topics, partitions and brokers;
 //! - [`produce`], with [`envelope`], [`encoder`], [`append`] and [`producers`]: writing records;
 //! - [`records`], with [`page`]: reading a partition; [`consumers`]: reading as a member of a group;

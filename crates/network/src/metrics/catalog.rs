@@ -468,7 +468,7 @@ const HTTP: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_gateway_reads",
-        "Gateway requests that are reading or waiting for records (limit 256).",
+        "Gateway requests that are reading or waiting for records (limit 256), and lookups (limit 192).",
     ),
     gauge(
         "ottla_gateway_buffer_bytes",
