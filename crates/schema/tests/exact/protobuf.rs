@@ -1,5 +1,7 @@
 //! Generated Protobuf schemas, in proto2 and proto3, with all kinds of fields and with well-known types.
 
+use std::collections::BTreeSet;
+
 use ottla_schema::{Schema, SchemaType};
 
 use super::random::{Random, convert, varint, zigzag};
@@ -43,7 +45,7 @@ struct File {
 }
 
 impl File {
-    fn new(random: &mut Random) -> File {
+    fn new(random: &mut Random, has_equal_shapes: bool) -> File {
         let is_proto3 = random.below(3) > 0;
         let mut field = |number| {
             let kind = if random.below(3) == 0 {
@@ -60,9 +62,14 @@ impl File {
             let label = random.pick(&[plain, plain, Label::Optional, Label::Repeated, map]);
             (if number <= 2 { Label::Oneof } else { label }, kind)
         };
-        let messages = (0..MESSAGES)
+        let mut messages: Vec<Vec<_>> = (0..MESSAGES)
             .map(|_| (1..=FIELDS).map(&mut field).collect())
             .collect();
+        if has_equal_shapes {
+            // The branches of a oneof then differ only in their types, and so do the last two messages.
+            messages[1][..2].copy_from_slice(&[(Label::Oneof, "M1"), (Label::Oneof, "M2")]);
+            messages[2] = messages[1].clone();
+        }
         File {
             is_proto3,
             messages,
@@ -268,7 +275,7 @@ fn field(number: u64, (wire_type, content): &(u64, Vec<u8>), has_presence: bool)
 fn generated_messages_keep_their_bytes_and_their_type() {
     for seed in 0..SEEDS {
         let mut random = Random(seed);
-        let file = File::new(&mut random);
+        let file = File::new(&mut random, false);
         let text = file.text();
         let schema = Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap();
         for _ in 0..25 {
@@ -293,6 +300,27 @@ fn generated_messages_keep_their_bytes_and_their_type() {
                     "seed {seed}: {json}"
                 );
             }
+        }
+    }
+}
+
+#[test]
+fn messages_and_branches_of_equal_shape_stay_apart() {
+    for seed in 0..SEEDS {
+        let mut random = Random(seed);
+        let file = File::new(&mut random, true);
+        let text = file.text();
+        let schema = Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap();
+        let content = (2, file.message(&mut random, 1, 2));
+        let mut decoded = BTreeSet::new();
+        for (message, branch) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
+            let payload = [vec![2, 2 * message], field(branch, &content, true)].concat();
+            let (json, again) = convert(&schema, &schema, &payload)
+                .unwrap_or_else(|why| panic!("seed {seed}: {why}\n{text}"));
+            assert_eq!(again, payload, "seed {seed}: {json}\n{text}");
+            let name = schema.message_type(&payload).unwrap().to_owned();
+            assert_eq!(name, format!("shop.M{message}"));
+            assert!(decoded.insert((name, json)), "seed {seed}\n{text}");
         }
     }
 }
