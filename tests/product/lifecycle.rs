@@ -5,11 +5,15 @@
 //!
 //! With `LIFECYCLE_SEED`, one more case runs a random sequence of operations. The suite `upgrade` covers upgrades.
 
+mod copies;
 mod doubling;
 mod event_store;
 mod event_types;
+mod hazards;
 mod live;
 mod pairs;
+mod readers;
+mod surroundings;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,6 +60,9 @@ pub(crate) fn suite() -> Suite {
     event_store::add(&mut suite);
     event_types::add(&mut suite);
     pairs::add(&mut suite);
+    readers::add(&mut suite);
+    copies::add(&mut suite);
+    hazards::add(&mut suite);
     suite.standalone("state_survives_five_switchovers_under_load", || {
         run(&[Switchover; 5])
     });

@@ -1,7 +1,9 @@
-//! Finds out whether a redriven record reaches a compacted topic, directly or through jobs.
+//! Finds out whether a redriven record reaches a compacted topic, directly or through jobs. A topic whose key index has
+//! only the latest record counts as one.
 
 use ottla_client::admin::{ConfigResource, Job};
 use ottla_job_rules::redriven::reached_topics;
+use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 
 use crate::queue::DeadLetterQueue;
 use crate::reader::if_exists;
@@ -44,9 +46,12 @@ async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
         .await
         .ok()
         .is_none_or(|configs| {
-            let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
-            policy
-                .and_then(|it| it.value)
-                .is_some_and(|it| it.contains("compact"))
+            configs
+                .iter()
+                .any(|entry| match (&*entry.name, &entry.value) {
+                    ("cleanup.policy", Some(policy)) => policy.contains("compact"),
+                    (KEY_INDEX, Some(index)) => KeyIndex::of_config(index) == KeyIndex::Latest,
+                    _ => false,
+                })
         })
 }

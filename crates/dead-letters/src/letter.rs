@@ -3,7 +3,7 @@
 use std::fmt;
 
 use ottla_client::TopicPartition;
-use ottla_job_rules::redriven::RecordOrigin;
+use ottla_job_rules::redriven::{RecordOrigin, noted_topic_id};
 use ottla_job_rules::retry::{ATTEMPT, ATTEMPT_OWNER, RETURN_TO};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
@@ -122,7 +122,8 @@ impl Letter {
         let earlier = RecordOrigin::of(record).filter(|_| is_redriven);
         earlier.unwrap_or_else(|| RecordOrigin {
             topic: self.partition.topic.to_string(),
-            topic_id: self.source.rsplit_once(':').map(|it| it.0.to_owned()),
+            topic_id: noted_topic_id(record)
+                .or_else(|| Some(self.source.rsplit_once(':')?.0.to_owned())),
             partition: self.partition.partition,
             offset: self.offset,
         })

@@ -10,8 +10,8 @@
 //! - [`queue`] lists and selects the dead letters of a group.
 //! - [`claims`] sends the records that a run has claimed, even if that run was killed.
 //! - [`redrive`] and [`discard`] implement the two ways to handle a dead letter.
-//! - [`job_input`] is the way back into a single job, and [`compacted`] and [`newer`] find the records that would bring
-//!   old values back.
+//! - [`job_input`] is the way back into a single job, and [`compacted`], [`newer`] and [`moved_keys`] find the records that
+//!   would bring old values back.
 //! - [`other_readers`] keeps a record from returning to a topic in which others have processed it.
 //! - [`error`] defines the errors.
 
@@ -23,6 +23,7 @@ mod error;
 mod job_input;
 mod ledger;
 mod letter;
+mod moved_keys;
 mod newer;
 mod other_readers;
 mod queue;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use futures::StreamExt;
-use ottla_client::ClientError;
 use ottla_client::admin::ConfigResource;
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
+use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 
@@ -42,16 +42,20 @@ impl OtherReaders {
     }
 }
 
+pub(crate) async fn has_expected_offsets(
+    client: &Client,
+    topic: &str,
+) -> Result<bool, ClientError> {
+    let resource = ConfigResource::Topic(topic.to_owned());
+    let configs = client.admin().describe_configs(&resource, false).await?;
+    let expected = configs.into_iter().find(|it| it.name == EXPECTED_OFFSETS);
+    let value = expected.and_then(|it| it.value);
+    Ok(value.is_some_and(|it| !it.trim().eq_ignore_ascii_case("false")))
+}
+
 async fn harm(queue: &DeadLetterQueue, topic: &str) -> Result<Option<String>, ClientError> {
     let (client, admin) = (&queue.client, queue.client.admin());
-    let configs = admin
-        .describe_configs(&ConfigResource::Topic(topic.to_owned()), false)
-        .await?;
-    let expected = configs.into_iter().find(|it| it.name == EXPECTED_OFFSETS);
-    if expected
-        .and_then(|it| it.value)
-        .is_some_and(|it| !it.trim().eq_ignore_ascii_case("false"))
-    {
+    if has_expected_offsets(client, topic).await? {
         return Ok(Some(format!(
             "topic {topic} has expected offsets, and the history of the key would have the event twice"
         )));

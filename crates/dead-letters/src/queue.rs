@@ -8,11 +8,12 @@ use ottla_client::admin::ConfigResource;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::text::escape::shell_word;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_job_rules::redriven::{REDRIVEN_TOPIC_ID, noted_timestamp};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_PREFIX, ID_PREFIX, forwarded_topic,
 };
-use ottla_protocol::records::Record;
+use ottla_protocol::records::{Record, RecordHeader};
 
 use crate::account::{LetterState, RecordSet, name_of};
 use crate::error::{LetterError, LetterNotice};
@@ -206,6 +207,33 @@ impl DeadLetterQueue {
         } else {
             Ok(None)
         }
+    }
+
+    /// A restored topic has another ID than the letter names, and would count as a new one, whose records are all newer. If it
+    /// has this very record at its offset, the record is given the present ID.
+    pub(crate) async fn note_restored_topic(
+        &mut self,
+        letter: &Letter,
+        record: &mut Record,
+    ) -> Result<(), LetterError> {
+        let first = letter.first_place(record);
+        let id = self
+            .topic_named(&first.topic)
+            .await?
+            .map(|it| it.id.to_string());
+        if id.is_none() || first.topic_id.is_none() || id == first.topic_id {
+            return Ok(());
+        }
+        let partition = TopicPartition::new(first.topic, first.partition);
+        let stored = self.read(&partition, first.offset).await?;
+        let own = (&record.key, &record.value, noted_timestamp(record));
+        if stored.is_some_and(|it| (&it.key, &it.value, Some(it.timestamp)) == own) {
+            record.headers.push(RecordHeader {
+                key: REDRIVEN_TOPIC_ID.into(),
+                value: id.map(Into::into),
+            });
+        }
+        Ok(())
     }
 
     /// Has the next lookup ask for a topic again.

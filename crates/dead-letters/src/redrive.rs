@@ -7,10 +7,9 @@ use futures::future::join_all;
 use ottla_client::admin::ConfigResource;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_job_rules::redriven::noted_timestamp;
 use ottla_platform::seed::Random;
 use ottla_platform::work::blocking;
-use ottla_protocol::extensions::partition_counts::EarlierCounts;
-use ottla_protocol::partitioner::key_hashes;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 use ottla_protocol::{Offset, TopicId};
 
@@ -20,8 +19,9 @@ use crate::compacted::may_reach_compacted_topic;
 use crate::error::{LetterError, LetterNotice};
 use crate::job_input::JobInput;
 use crate::letter::Letter;
+use crate::moved_keys::{MovedKeys, OriginalRecord};
 use crate::newer::WatchedKeys;
-use crate::other_readers::OtherReaders;
+use crate::other_readers::{OtherReaders, has_expected_offsets};
 use crate::queue::{DeadLetterQueue, LetterSelection};
 use crate::reader::offset_of;
 
@@ -51,6 +51,8 @@ struct TargetTopic {
     partitions: usize,
     /// Of the records in one batch.
     bytes_max: usize,
+    /// It accepts a key only in the partition of murmur2.
+    has_expected_offsets: bool,
 }
 
 type Chunk = BTreeMap<TopicPartition, Vec<(Letter, Record)>>;
@@ -68,8 +70,7 @@ pub struct Redrive<'a> {
     /// By target, whether its records reach a compacted topic.
     compacted: BTreeMap<String, bool>,
     newer: WatchedKeys,
-    /// By topic that records come from, its earlier and its present numbers of partitions.
-    partition_counts: BTreeMap<String, (EarlierCounts, usize)>,
+    moved_keys: MovedKeys,
     other_readers: OtherReaders,
     /// As planned: the number of letters by the topic that their records come from.
     pub sources: BTreeMap<String, usize>,
@@ -92,7 +93,7 @@ impl<'a> Redrive<'a> {
             job_input: None,
             compacted: BTreeMap::new(),
             newer: WatchedKeys::default(),
-            partition_counts: BTreeMap::new(),
+            moved_keys: MovedKeys::default(),
             other_readers: OtherReaders::default(),
             sources: BTreeMap::new(),
             producer: None,
@@ -199,6 +200,7 @@ impl<'a> Redrive<'a> {
                 id: TopicId::ZERO,
                 partitions,
                 bytes_max: bytes_max.saturating_sub(HEADER_LEN),
+                has_expected_offsets: false,
             };
             self.targets.insert(input.topic.clone(), target);
             self.job_input = Some(input);
@@ -234,48 +236,17 @@ impl<'a> Redrive<'a> {
                     self.newer.watch(target, key, Offset::ZERO)?;
                 }
                 if self.trusted.contains(&*origin.topic) {
-                    self.count_partitions(&origin.topic).await?;
-                    for later in self.later_places(&origin, key) {
-                        self.newer.watch(later, key, Offset::ZERO)?;
+                    if self.queue.topic_named(&origin.topic).await?.is_some() {
+                        let original = original_record(&letter, &record, (&origin, key));
+                        let client = &self.queue.client;
+                        let watching = self.moved_keys.watch(client, &original, &mut self.newer);
+                        Box::pin(watching).await?;
                     }
                     self.newer.watch(origin, key, first.offset)?;
                 }
             }
         }
         self.read_newer().await
-    }
-
-    async fn count_partitions(&mut self, topic: &str) -> Result<(), LetterError> {
-        if !self.partition_counts.contains_key(topic)
-            && let Some(found) = self.queue.topic_named(topic).await?
-        {
-            let count = found.partitions.len();
-            let earlier = self
-                .queue
-                .client
-                .admin()
-                .earlier_counts(topic, count)
-                .await?;
-            self.partition_counts
-                .insert(topic.to_owned(), (earlier, count));
-        }
-        Ok(())
-    }
-
-    /// The partitions to which a key may have moved from this one when its topic got more.
-    fn later_places(&self, origin: &TopicPartition, key: &[u8]) -> Vec<TopicPartition> {
-        let Some((earlier, count @ 2..)) = self.partition_counts.get(&*origin.topic) else {
-            return Vec::new();
-        };
-        let homes = key_hashes(key).map(|it| (it as usize % count) as i32);
-        let has_moved = !homes.contains(&origin.partition);
-        let is_later = |it: &i32| {
-            earlier.is_ancestor(origin.partition, *it) || has_moved && homes.contains(it)
-        };
-        let later = (0..).take(*count).filter(is_later);
-        later
-            .map(|it| TopicPartition::new(origin.topic.clone(), it))
-            .collect()
     }
 
     async fn read_newer(&mut self) -> Result<(), LetterError> {
@@ -302,17 +273,14 @@ impl<'a> Redrive<'a> {
             .newer
             .newest(target, key)
             .filter(|it| *target != origin && it.timestamp >= letter.record.timestamp);
-        let later = self.later_places(&origin, key);
-        let in_later = later
-            .iter()
-            .find_map(|it| Some((it, self.newer.newest(it, key)?)));
+        let original = original_record(letter, record, (&origin, key));
         let (partition, newer) = in_origin
-            .map(|it| (&origin, it))
-            .or(in_later)
-            .or(in_target.map(|it| (target, it)))?;
+            .map(|it| (origin.clone(), it))
+            .or_else(|| self.moved_keys.newer(&original, &self.newer))
+            .or_else(|| in_target.map(|it| (target.clone(), it)))?;
         Some(format!(
             "its key has a newer record at offset {} of {partition}, so a redrive would bring an old value back to a \
-             compacted topic; discard the dead letter, or choose another topic with --to",
+             compacted topic or a key index; discard the dead letter, or choose another topic with --to",
             newer.offset
         ))
     }
@@ -358,12 +326,17 @@ impl<'a> Redrive<'a> {
         {
             return Ok(Err(claims::untrusted(topic)));
         }
-        let Some(record) = self.queue.record_of(letter).await? else {
+        let Some(mut record) = self.queue.record_of(letter).await? else {
             return Ok(Err(
-                "the original record no longer exists, and the dead letter has no copy of it"
+                "the original record no longer exists or its topic has been replaced, and the dead letter has no copy of it"
                     .to_owned(),
             ));
         };
+        if let Some(input) = &self.job_input
+            && *input.job.topic == letter.first_place(&record).topic
+        {
+            Box::pin(self.queue.note_restored_topic(letter, &mut record)).await?;
+        }
         let of_job = self.job_input.as_ref().map(|it| it.topic.clone());
         let name = self
             .options
@@ -390,10 +363,19 @@ impl<'a> Redrive<'a> {
                 bytes_max: batch_bytes_max(&self.queue.client, name)
                     .await
                     .saturating_sub(HEADER_LEN),
+                has_expected_offsets: (has_expected_offsets(&self.queue.client, name).await)
+                    .unwrap_or(false),
             };
             self.targets.insert(name.to_owned(), target);
         }
+        let source = self.queue.topic_named(&letter.partition.topic).await?;
         let target = &self.targets[name];
+        // A waiting topic keeps the partition of a key if its target has as many.
+        let keeps_partition = of_job.is_some()
+            || name == &*letter.partition.topic
+            || letter.return_to.as_deref() == Some(name)
+                && !target.has_expected_offsets
+                && source.is_some_and(|it| it.partitions.len() == target.partitions);
         if claims::size_bytes(letter, &record) > target.bytes_max {
             let (letter, record) = (letter.clone(), record.clone());
             let compressed = blocking(move || claims::compressed_size_bytes(&letter, &record));
@@ -406,10 +388,7 @@ impl<'a> Redrive<'a> {
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
         let number = match &record.key {
-            Some(key)
-                if of_job.is_none() && name != &*letter.partition.topic
-                    || before >= target.partitions =>
-            {
+            Some(key) if !keeps_partition || before >= target.partitions => {
                 partition_for_key(key, target.partitions)
             }
             _ => before % target.partitions,
@@ -561,6 +540,20 @@ impl<'a> Redrive<'a> {
             });
         }
         Ok(claims)
+    }
+}
+
+/// The copy in a dead letter has the time at which its record failed, and only that of a job also has the earlier one.
+fn original_record<'a>(
+    letter: &Letter,
+    record: &Record,
+    (partition, key): (&'a TopicPartition, &'a [u8]),
+) -> OriginalRecord<'a> {
+    let is_original = !letter.is_copy() && *partition == letter.partition;
+    OriginalRecord {
+        partition,
+        key,
+        timestamp: noted_timestamp(record).or(is_original.then_some(record.timestamp)),
     }
 }
 

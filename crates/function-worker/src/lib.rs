@@ -13,5 +13,5 @@ mod log;
 mod wasm;
 mod worker;
 
-pub use jq::{keeps_keys, takes_key_from_value};
+pub use jq::keeps_keys;
 pub use worker::run;

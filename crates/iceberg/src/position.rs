@@ -38,6 +38,9 @@ pub struct TablePosition {
     /// It rises whenever offsets begin to repeat, and orders the rows of the same partition and offset.
     #[serde(default)]
     pub generation: i32,
+    /// The rows of earlier generations are from a topic that was deleted and created again.
+    #[serde(default)]
+    pub(crate) topic_generation: i32,
     /// How many partitions the topic had at the last commit, or 0.
     #[serde(default)]
     pub(crate) partitions: usize,
@@ -175,6 +178,12 @@ impl TablePosition {
                 .saturating_sub(EARLIER_TOPICS_MAX),
         );
         (self.offsets, self.halted) = (offsets, None);
+    }
+
+    /// Continues with a topic that has replaced the earlier one.
+    pub fn begin_new_topic(&mut self, source: &CaptureSource) {
+        self.restart(source, Vec::new());
+        self.topic_generation = self.generation;
     }
 
     /// Whether records that were read when the position was `base` are still the next ones.

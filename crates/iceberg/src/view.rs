@@ -39,6 +39,9 @@ pub struct StateView {
     timestamp: String,
     tombstone: String,
     generation: Option<String>,
+    /// The keys of earlier generations have been deleted with their topic.
+    #[serde(default)]
+    topic_generation: i32,
     /// A column, and the value that it has in the row of a deletion.
     deletion: Option<(String, String)>,
     error: String,
@@ -196,6 +199,7 @@ impl StateView {
             timestamp: name("_timestamp")?,
             tombstone: name("_tombstone")?,
             generation: name(GENERATION).filter(|_| own_names.iter().any(|it| it == GENERATION)),
+            topic_generation: position.topic_generation,
             deletion: deletion.map(|it| (it.0.name.clone(), it.1.to_owned())),
             error: name("_error")?,
             key_schema_ids,
@@ -263,6 +267,10 @@ impl StateView {
                     quoted(column)
                 )
             });
+        let of_topic = match (&self.generation, self.topic_generation) {
+            (Some(column), first @ 1..) => format!(" and {} >= {first}", quoted(column)),
+            _ => String::new(),
+        };
         let lifetime = if dialect == SqlDialect::Spark {
             "temporary "
         } else {
@@ -271,7 +279,7 @@ impl StateView {
         format!(
             "create or replace {lifetime}view {} as\nselect\n  {}\nfrom (\n  \
              select *, row_number() over (partition by {identity} order by {order}) as _ottla_rank\n  \
-             from {source}\n  where {key} is not null\n) as ranked\n\
+             from {source}\n  where {key} is not null{of_topic}\n) as ranked\n\
              where _ottla_rank = 1 and not {tombstone}{kept};",
             dialect.quoted(name),
             self.select_list(dialect).join(",\n  ")

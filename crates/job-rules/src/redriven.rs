@@ -37,12 +37,22 @@ pub fn as_in_source(record: &Record) -> Record {
     restored
 }
 
-fn noted_timestamp(record: &Record) -> Option<i64> {
+/// The value of [`RECORD_TIMESTAMP`].
+pub fn noted_timestamp(record: &Record) -> Option<i64> {
     let header = record
         .headers
         .iter()
         .rfind(|it| it.key == RECORD_TIMESTAMP)?;
     str::from_utf8(header.value.as_ref()?).ok()?.parse().ok()
+}
+
+/// The value of [`REDRIVEN_TOPIC_ID`].
+pub fn noted_topic_id(record: &Record) -> Option<String> {
+    let header = record
+        .headers
+        .iter()
+        .rfind(|it| it.key == REDRIVEN_TOPIC_ID)?;
+    String::from_utf8(header.value.as_ref()?.to_vec()).ok()
 }
 
 /// These topics, and all that their records reach through jobs. `targets_of` returns the targets of a topic's jobs.

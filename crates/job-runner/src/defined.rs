@@ -187,11 +187,15 @@ pub(crate) async fn check(
     let is_paused = is_true(configs.get(PAUSED));
     match JobDefinition::parse(&configs)? {
         Some(JobDefinition::Function(definition)) => {
-            match Box::pin(runner.workers.check(
-                &runner,
-                &group,
-                (&definition, &principal_of(&configs)?),
-            ))
+            match Box::pin(
+                runner.workers.check(
+                    &runner,
+                    &group,
+                    (&definition, &principal_of(&configs)?),
+                    function::key_objection(&runner.broker, &configs, &definition)
+                        .filter(|_| !is_paused),
+                ),
+            )
             .await
             {
                 Err(WorkerError::Unavailable(_)) if is_paused => Ok(()),

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_broker_state::jobs::JobPrincipal;
+use ottla_broker_state::jobs::{JobPrincipal, job_configs};
 use ottla_broker_state::partitions::OpenReplica;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{ClientError, TopicPartition};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
+use ottla_network::metrics::Counter;
 use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
 
@@ -74,6 +75,23 @@ impl Instance {
         let leads = replica.partition.is_same_instance(&self.partition)
             && self.partition.leading_epoch() == Some(self.epoch);
         leads.then_some(replica)
+    }
+
+    /// For a job that has stopped here. If its topic has been deleted, reports the records that were pending at its last look.
+    pub(crate) fn count_lost_with_topic(&self, missed: &Counter) {
+        let image = self.runner.broker.metadata_cache.current();
+        let is_deleted = image.topic_by_id(self.topic_id).is_none();
+        let is_defined = job_configs(&image, &self.group).is_some();
+        if let Some(offsets @ 1..) = self.status.pending_records()
+            && is_deleted
+            && is_defined
+        {
+            missed.add(offsets);
+            tracing::warn!(
+                partition = %self.name, group = self.group, offsets,
+                "A topic was deleted before a job had read all its records"
+            );
+        }
     }
 
     /// Proves that no other broker had become the leader when it was called.

@@ -64,6 +64,11 @@ impl ShownStatus {
             .add_missed_offsets(&self.key.0, self.key.1, count);
     }
 
+    pub(crate) fn pending_records(&self) -> Option<u64> {
+        let statuses = self.broker.statuses.jobs.statuses.lock();
+        statuses.get(&self.key)?.pending_records()
+    }
+
     /// The reason why the job waits, if a transaction stays open in its partition.
     fn open_transaction(&self) -> Option<String> {
         let (partition, image) = (&self.partition, self.broker.metadata_cache.current());

@@ -193,6 +193,7 @@ fn view() {
     broker
         .run("capture view c")
         .expect_text(r#"view "c_current""#)
+        .expect_text(r#"where "_key" is not null and "_generation" >= 1"#)
         .expect_text(order);
     broker.run("job resume c --from earliest --yes");
     assert_eq!(lake.column(&broker, "_generation"), ["0", "1", "2"]);

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use ottla_protocol::partitioner::partition_for_key;
+use ottla_protocol::partitioner::{key_hashes, partition_for_key};
 use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::registry::RegistryClient;
 use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
 use ottla_tests::{Suite, standalone_cases};
 
+use super::surroundings::moving_key;
 use crate::product::common::job_broker::JobBroker;
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{SETTLED_WITHIN, json_of};
+use crate::product::common::user_site::UserSite;
 
 const KEYS: usize = 20;
 /// Of each key before the first doubling, so that a job needs much longer for the parent than for its children.
@@ -25,6 +27,8 @@ pub(super) fn add(suite: &mut Suite) {
         a_lookup_has_one_newest_record_and_one_history,
         a_clone_and_a_restored_topic_keep_the_order,
         a_redrive_finds_the_newer_record_of_a_key_that_has_moved,
+        a_redrive_finds_a_newer_record_after_partitions_were_added,
+        a_reader_that_may_not_describe_configs_gets_the_newest_record,
         jobs_pass_the_transactions_at_the_end_of_a_parent,
         a_lookup_with_a_partitioner_finds_keys_from_before_partitions_were_added,
     );
@@ -171,14 +175,21 @@ fn a_lookup_has_one_newest_record_and_one_history() {
 
 fn a_lookup_with_a_partitioner_finds_keys_from_before_partitions_were_added() {
     let broker = JobBroker::with_settings(&[]);
-    broker.run("topic alter in --partitions 2");
-    broker.run("config alter topic in --set ottla.key.index=latest");
+    broker.run("topic delete in --yes");
+    broker.run("topic create in -p 2");
     write(&broker, 0);
     broker.run("topic alter in --partitions 3");
     write(&broker, 1);
+    let described = broker.run("topic describe in").stdout;
+    assert!(!described.contains("ottla."), "{described}");
+    broker.run("config alter topic in --set ottla.key.index=latest");
     for key in 0..KEYS {
+        let newest = values_of(key)[1].unwrap_or("1");
         let found = looked_up(&broker, "in", &format!("key=k{key}&partitioner=murmur2"));
-        assert_eq!(found, [values_of(key)[1].unwrap_or("1")]);
+        assert_eq!(found, [newest]);
+        let scan = broker.tool(&format!("get in k{key} --scan --partitioner murmur2"));
+        let newest = Some(newest).filter(|it| *it != "NULL");
+        assert_eq!(scan.run().lines(), Vec::from_iter(newest));
     }
     broker.expect_error(
         "get in k1 --partitioner murmur2 --after 0",
@@ -219,10 +230,7 @@ fn a_redrive_finds_the_newer_record_of_a_key_that_has_moved() {
     broker
         .function(line, "if .value == 1 then error end")
         .succeed();
-    let key = (0..)
-        .map(|it| format!("k{it}"))
-        .find(|it| partition_for_key(it.as_bytes(), 2) == 1)
-        .unwrap();
+    let key = moving_key();
     broker.run(&format!("produce in --key {key} --value 1"));
     broker.expect_reasons("dead", &[""]);
     broker.run("topic grow in --wait");
@@ -235,6 +243,48 @@ fn a_redrive_finds_the_newer_record_of_a_key_that_has_moved() {
         "newer record at offset 0 of in-1",
     );
     broker.expect_values("table", &["2"]);
+}
+
+/// The newer record is in a partition that no partitioner chooses any longer.
+fn a_redrive_finds_a_newer_record_after_partitions_were_added() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -c cleanup.policy=compact");
+    let line = "create f --topic in --to table --dead-letters dead --partitioner murmur2";
+    broker
+        .function(line, "if .value == 1 then error end")
+        .succeed();
+    let is_suitable = |key: &String| {
+        let homes = key_hashes(key.as_bytes()).map(|it| it % 3);
+        partition_for_key(key.as_bytes(), 2) == 1 && !homes.contains(&1)
+    };
+    let key = (0..).map(|it| format!("k{it}")).find(is_suitable).unwrap();
+    broker.run(&format!("produce in --key {key} --value 1"));
+    broker.expect_reasons("dead", &[""]);
+    broker.run("topic alter in --partitions 2 --yes");
+    broker.run(&format!("produce in --key {key} --value 2"));
+    broker.run("topic alter in --partitions 3 --yes");
+    broker.function("update f", ".").succeed();
+    broker.expect_error(
+        "group dead-letters redrive ottla.job.f --execute",
+        "newer record at offset 0 of in-1",
+    );
+    broker.expect_values("table", &["2"]);
+}
+
+fn a_reader_that_may_not_describe_configs_gets_the_newest_record() {
+    let site = UserSite::start(&["ann"]);
+    let key = moving_key();
+    for line in [
+        "topic create in -c ottla.partitions.quiet.ms=1000",
+        "acl create --allow User:ann --operation read --topic in",
+        &format!("produce in --key {key} --value old"),
+        "topic grow in --wait",
+        &format!("produce in --key {key} --value new"),
+    ] {
+        site.root.run(line);
+    }
+    site.run("ann", &format!("get in {key}"))
+        .expect_lines(&["new"]);
 }
 
 fn jobs_pass_the_transactions_at_the_end_of_a_parent() {

@@ -14,6 +14,7 @@ pub(super) fn add(suite: &mut Suite) {
         the_defaults_of_the_brokers_remove_no_entity,
         a_table_is_not_indexed_by_a_field_that_can_change,
         a_lookup_finds_each_commit_beside_the_transactions_of_another_producer,
+        a_quota_does_not_charge_a_lookup_for_its_whole_batch,
     );
 }
 
@@ -97,15 +98,24 @@ fn a_table_is_not_indexed_by_a_field_that_can_change() {
     by_field
         .fail()
         .expect_error_text("would return outdated records");
-    broker
-        .function(
-            "create g --topic customers --to out",
-            ".key |= ascii_downcase",
-        )
-        .succeed();
+    let line = "create g --topic customers --to out";
+    broker.function(line, ".key |= ascii_downcase").succeed();
+    let by_field = broker.function("update g", ".key = .value.email");
+    by_field.fail().expect_error_text("--immutable-key");
     broker
         .function("create h --topic in --to out", ".key = .value.email")
         .succeed();
+
+    // The index can also come after the function.
+    broker.run("topic create by-id");
+    let line = "create i --topic customers --to by-id";
+    broker.function(line, ".key = .value.id").succeed();
+    broker.run("config alter topic by-id --set ottla.key.index=latest");
+    broker.run(r#"produce customers --key ann --value {"id":"c-17"}"#);
+    broker.expect_job("i", "would return outdated records");
+    assert!(broker.values("by-id").is_empty());
+    broker.run("function update i --immutable-key");
+    broker.expect_values("by-id", &[r#"{"id":"c-17"}"#]);
 }
 
 /// With `LOOKUP_COMMITS`, it makes that many commits.
@@ -151,4 +161,26 @@ fn a_lookup_finds_each_commit_beside_the_transactions_of_another_producer() {
         assert_eq!(newest(), number);
     }
     assert!(!neighbor.is_finished());
+}
+
+fn a_quota_does_not_charge_a_lookup_for_its_whole_batch() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("config alter topic out --set ottla.key.index=latest");
+    let lines = String::from_iter((0..4000).map(|it| format!("k{it}:{it:0200}\n")));
+    let producing = broker.tool("produce in --key-separator :");
+    producing.stdin(lines).succeed();
+    let line = "create f --topic in --to out --from earliest --value text";
+    broker.function(line, ".").succeed();
+    broker.wait_until_idle("f");
+    broker.run("quota set --default-user --consumer-byte-rate 500K");
+    let http = RegistryClient::of(&broker.0);
+    for number in (0..4000).step_by(100) {
+        let answer = http.get(&format!("/topics/out/lookup?key=k{number}&decode=false"));
+        let value = &answer["partitions"][0]["records"][0]["value"];
+        assert_eq!(*value, format!("{number:0200}"));
+    }
+    broker.expect_metric(
+        r#"ottla_throttled_requests_total{quota="consumer_byte_rate"}"#,
+        0.0,
+    );
 }

@@ -1,10 +1,20 @@
-//! Further pairs of features that meet on one topic.
+//! Further pairs of features that meet on one topic. `pairs.tsv` names the test of every pair.
+
+use std::path::Path;
+use std::time::Duration;
 
 use ottla_tests::endpoint::{TestEndpoint, status};
-use ottla_tests::{Suite, Tool, standalone_cases};
+use ottla_tests::wait::until;
+use ottla_tests::{Suite, standalone_cases};
 
+use super::surroundings::{append, expect_conflict};
 use crate::product::capture::lake::Lake;
 use crate::product::common::job_broker::JobBroker;
+use crate::product::common::run::SETTLED_WITHIN;
+
+/// The features that store, move, rewrite, repeat or delete records.
+const FEATURES: &str = "retention compaction transactions tiering growth expected-offsets lookups delays dead-letters \
+                        functions push captures clones backups store-backups mirrors";
 
 pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
@@ -12,18 +22,10 @@ pub(super) fn add(suite: &mut Suite) {
         a_delayed_record_reaches_an_event_store_and_its_subscription_once,
         jobs_read_the_partitions_that_are_added,
         a_clone_is_captured_and_grows_apart_from_its_source,
+        jobs_count_the_records_that_are_deleted_with_their_topic,
+        a_new_record_is_pushed_before_an_import_of_slow_ones_has_ended,
+        each_pair_of_features_names_its_test,
     );
-}
-
-fn append(broker: &JobBroker, topic: &str, value: &str, expected: i64) -> Tool {
-    broker.tool(&format!(
-        "produce {topic} --key ann --value {value} --header ottla-expected-key-offset={expected}"
-    ))
-}
-
-fn expect_conflict(append: Tool) {
-    let failed = append.fail();
-    assert!(failed.stderr.contains("INVALID_UPDATE_VERSION"), "{failed}");
 }
 
 fn expected_offsets_and_lookups_follow_a_trim_and_a_clone() {
@@ -104,4 +106,65 @@ fn a_clone_is_captured_and_grows_apart_from_its_source() {
     broker.run("capture create c --topic copy --from earliest --value text");
     assert_eq!(lake.column(&broker, "value"), ["1", "2"]);
     broker.expect_values("in", &["1", "3"]);
+}
+
+fn jobs_count_the_records_that_are_deleted_with_their_topic() {
+    let (_lake, broker) = Lake::start();
+    broker.run("capture create c --topic in --value text");
+    broker
+        .function("create f --topic in --to out", ".")
+        .succeed();
+    broker.feed("1\n");
+    broker.run("capture flush c");
+    broker.expect_values("out", &["1"]);
+    for job in ["c", "f"] {
+        broker.run(&format!("job pause {job}"));
+    }
+    broker.feed("2\n3\n");
+    for job in ["c", "f"] {
+        until("the job sees its pending records", SETTLED_WITHIN, || {
+            (broker.job(job)["pending_records"] == 2).then_some(())
+        });
+    }
+    broker.run("topic delete in --yes");
+    broker.expect_metric("ottla_capture_missed_offsets_total", 2.0);
+    broker.expect_metric(r#"ottla_function_records_total{outcome="expired"}"#, 2.0);
+}
+
+fn a_new_record_is_pushed_before_an_import_of_slow_ones_has_ended() {
+    const SLOW_RECORDS: usize = 300;
+    let endpoint = TestEndpoint::start(|request, _| {
+        if request.body == "0" {
+            std::thread::sleep(Duration::from_secs(5));
+        }
+        status("204 No Content")
+    });
+    let broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &endpoint.url)]);
+    broker.run(&format!("push create p --topic in --url {}", endpoint.url));
+    broker.feed(&"1\n".repeat(50));
+    broker.wait_until_idle("p");
+    broker.feed(&"0\n".repeat(SLOW_RECORDS));
+    endpoint.wait_for("0");
+    broker.feed("2\n");
+    endpoint.wait_for("2");
+    assert!(endpoint.requests_with("0").len() < SLOW_RECORDS / 2);
+}
+
+fn each_pair_of_features_names_its_test() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let features = Vec::from_iter(FEATURES.split_whitespace());
+    let mut lines = include_str!("pairs.tsv").lines().skip(1);
+    for (index, first) in features.iter().enumerate() {
+        for second in &features[index + 1..] {
+            let line = lines.next().unwrap_or_default();
+            let columns = Vec::from_iter(line.split('\t'));
+            let [one, other, "works" | "rejected", file, test] = columns[..] else {
+                panic!("the line for {first} and {second} is malformed: {line:?}");
+            };
+            assert_eq!([one, other], [*first, *second]);
+            let source = std::fs::read_to_string(root.join(file)).unwrap_or_default();
+            assert!(source.contains(test), "{file} has no test {test}");
+        }
+    }
+    assert_eq!(lines.next(), None);
 }

@@ -3,7 +3,9 @@
 //! The checkpoint saves the defaults that decide how long records are kept. They are config records of a broker that cannot
 //! exist, so they are written atomically with the topics, and releases that do not know them skip them.
 
-use ottla_metadata::config::{DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults, is_true};
+use ottla_metadata::config::{
+    DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults, defaults_for, is_true,
+};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_metadata::record::{ConfigRecord, MetadataRecord};
 use ottla_protocol::NodeId;
@@ -102,11 +104,11 @@ impl RestoreDefaults {
     /// The configs that a topic needs in addition to its own, so that it keeps its records at least as long as before.
     pub(super) fn additions(&self, own: &Configs, is_tiered: bool) -> Configs {
         let mut wanted = match &self.lost {
-            Some(lost) => lost.clone(),
+            Some(lost) => defaults_for(own, lost),
             None if is_tiered => self.safe_guess(own),
             None => Configs::new(),
         };
-        let target = values(&self.target, false);
+        let target = defaults_for(own, &values(&self.target, false));
         wanted.retain(|key, value| !own.contains_key(key) && target.get(key) != Some(value));
         wanted
     }

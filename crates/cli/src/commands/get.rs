@@ -6,6 +6,7 @@ use clap::Args;
 use futures::TryStreamExt;
 use ottla_client::consumer::{
     KeyLookup, KeyPages, KeyPlace, LookupError, LookupPage, PartitionOrder, Partitioner,
+    keep_relevant,
 };
 use ottla_client::{Client, IfMissing, TopicPartition};
 use ottla_protocol::Offset;
@@ -244,13 +245,12 @@ impl KeyReader<'_> {
     async fn print_from_scan(&mut self, partitions: usize) -> Result<(), CommandError> {
         let args = self.args;
         self.scan = Some(TransferProgress::start(false));
-        let counts = self
-            .client
-            .admin()
-            .earlier_counts(&args.topic, partitions)
-            .await?;
-        let has_moved = args.partitioner.is_some() && !counts.is_empty();
-        self.order = PartitionOrder { counts, partitions };
+        let home = args.place().home_partition(&self.lookup.key, partitions);
+        let home = TopicPartition::new(&*args.topic, home);
+        let layout = self.client.key_layout(&home).await.map_err(failure)?;
+        let has_moved = args.partitioner.is_some() && layout.may_have_moved_keys;
+        let partitions = layout.order.partitions;
+        self.order = layout.order;
         let numbers = match if has_moved {
             KeyPlace::Anywhere
         } else {
@@ -268,8 +268,8 @@ impl KeyReader<'_> {
                 LookupProblem::NeedsPartition,
             )));
         }
-        let held = self.client.admin().held_partitions(&args.topic).await?;
-        if let Some(number) = held.iter().find(|it| numbers.contains(it)) {
+        let mut held = layout.held_partitions.iter();
+        if let Some(number) = held.find(|it| numbers.contains(it)) {
             return Err(CommandError::Failed(format!(
                 "topic {} is growing, so its partition {number} cannot be read yet: try again later, or look up the key with an index",
                 escaped(&args.topic)
@@ -286,6 +286,9 @@ impl KeyReader<'_> {
             }
         }
         self.order.remove_outdated(&mut newest, &self.lookup);
+        if has_moved {
+            keep_relevant(&mut newest, home.partition, &self.lookup);
+        }
         for page in newest {
             self.print_partition(&page.partition.clone(), Some(page))
                 .await?;

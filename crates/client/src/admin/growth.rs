@@ -5,7 +5,6 @@ use std::time::Duration;
 use ottla_protocol::extensions::growth::{
     GROWTH_STATUS, GrowthState, GrowthStatus, REQUESTED_PARTITIONS,
 };
-use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, EarlierCounts};
 use tokio::time::{Instant, sleep};
 
 use super::{Admin, AlterConfigOp, ConfigResource};
@@ -35,30 +34,6 @@ impl Admin<'_> {
             }
             status => Ok(status?.map(|it| it.held_partitions).unwrap_or_default()),
         }
-    }
-
-    /// The earlier numbers of partitions of a topic. They are empty for a user who may not describe its configs.
-    pub async fn earlier_counts(
-        &self,
-        topic: &str,
-        partitions: usize,
-    ) -> Result<EarlierCounts, ClientError> {
-        let resource = ConfigResource::Topic(topic.to_owned());
-        let entries = match self.describe_configs(&resource, false).await {
-            Err(error)
-                if error.code() == Some(ottla_protocol::ErrorCode::TopicAuthorizationFailed) =>
-            {
-                Vec::new()
-            }
-            entries => entries?,
-        };
-        let entry = entries
-            .iter()
-            .find(|it| it.name == EARLIER_PARTITION_COUNTS);
-        Ok(EarlierCounts::of(
-            entry.and_then(|it| it.value.as_deref()),
-            partitions,
-        ))
     }
 
     /// Doubles a topic to `total` partitions. If that has not begun in time, it withdraws the request and returns the reason.

@@ -18,7 +18,7 @@ use ottla_protocol::records::Batches;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{ConsumerError, LookupPage, PartitionOrder};
+use super::{ConsumerError, KeyLayout, LookupPage, PartitionOrder};
 use crate::client::{Client, IfMissing};
 use crate::error::ClientError;
 use crate::partition::{IsolationLevel, TopicPartition};
@@ -29,6 +29,7 @@ const VERSION: i16 = 12;
 const PARTITIONS_AT_ONCE: usize = 16;
 /// While a leader does not respond, another broker is asked this often whether it has been replaced.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const LAYOUT_WAIT_MAX: Duration = Duration::from_secs(30);
 const THROTTLE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
@@ -321,19 +322,44 @@ impl Client {
         &self,
         partition: &TopicPartition,
     ) -> Result<IndexStatus, LookupError> {
+        let status = self.status_report(partition, Duration::ZERO).await?.status;
+        status.ok_or_else(|| LookupError::Problem(partition.clone(), LookupProblem::NoIndex))
+    }
+
+    /// Where the keys of this partition's topic can be. It needs only the READ permission, and no index.
+    pub async fn key_layout(&self, partition: &TopicPartition) -> Result<KeyLayout, LookupError> {
+        let topic = self.topic(&partition.topic, IfMissing::Fail).await?;
+        let report = match self.status_report(partition, LAYOUT_WAIT_MAX).await {
+            // Neither Kafka nor release 0.3.0 knows how the topic has got its partitions.
+            Err(LookupError::Unsupported | LookupError::Problem(_, LookupProblem::NoIndex)) => {
+                LookupReport::default()
+            }
+            report => report?,
+        };
+        Ok(KeyLayout {
+            order: PartitionOrder {
+                counts: report.earlier_counts,
+                partitions: report.partitions.max(topic.partitions.len()),
+            },
+            may_have_moved_keys: report.may_have_moved_keys,
+            held_partitions: report.held_partitions,
+        })
+    }
+
+    async fn status_report(
+        &self,
+        partition: &TopicPartition,
+        timeout: Duration,
+    ) -> Result<LookupReport, LookupError> {
         let lookup = KeyLookup {
-            timeout: Duration::ZERO,
+            timeout,
             ..KeyLookup::of(Bytes::new())
         };
         let request = LookupRequest {
             kind: LookupKind::Status,
             ..lookup.request(PartitionChoice::Named)
         };
-        self.ask_leader(partition, &lookup, request)
-            .await?
-            .1
-            .status
-            .ok_or(LookupError::Unsupported)
+        Ok(self.ask_leader(partition, &lookup, request).await?.1)
     }
 
     async fn ask_leader(
@@ -456,7 +482,7 @@ impl Client {
 
 /// Of the pages of all partitions, keeps those with records that matter to a user who knows the partitioner. `home` is the
 /// partition in which that puts the key now.
-fn keep_relevant(pages: &mut Vec<LookupPage>, home: i32, lookup: &KeyLookup) {
+pub fn keep_relevant(pages: &mut Vec<LookupPage>, home: i32, lookup: &KeyLookup) {
     let is_home = |it: &LookupPage| it.partition.partition == home;
     let time_of = |it: &LookupPage| it.records.last().map(|it| it.timestamp);
     let at_home = pages.iter().find(|it| is_home(it)).and_then(time_of);

@@ -31,6 +31,16 @@ pub struct PartitionOrder {
     pub partitions: usize,
 }
 
+/// What a reader must know to find all records of a key without an index.
+#[derive(Clone, Debug)]
+pub struct KeyLayout {
+    pub order: PartitionOrder,
+    /// Whether a key can be in another partition than its partitioner would choose now.
+    pub may_have_moved_keys: bool,
+    /// The new partitions of a doubling, which take writes but look empty.
+    pub held_partitions: Vec<i32>,
+}
+
 impl PartitionOrder {
     /// Whether a key that is in these partitions has moved from each to the next.
     pub fn is_ordered(&self, partitions: &[i32]) -> bool {

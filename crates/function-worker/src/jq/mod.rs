@@ -35,4 +35,3 @@ mod value;
 
 pub use kept_parts::keeps_keys;
 pub(crate) use program::run;
-pub use tombstones::takes_key_from_value;

@@ -16,7 +16,7 @@ use super::error::take_unsupported;
 use super::record::{RecordShape, result_of};
 use super::selection::selecting_members;
 use super::terms::{Numerals, Term};
-use super::tombstones::for_tombstones;
+use super::tombstones::{for_tombstones, takes_key_from_value};
 use super::value::{Members, Value};
 use super::{builtins, json, syntax};
 use crate::channel::Channel;
@@ -39,6 +39,11 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
         Ok(program) => program,
         Err(reason) => return channel.reject_program(&reason),
     };
+    if let Some(reason) = &start.key_objection
+        && takes_key_from_value(&code)
+    {
+        return channel.reject_program(reason);
+    }
     let mut shape = RecordShape::new(start, program.value_members.take());
     let of_tombstones =
         LazyCell::new(|| Program::derive(&code, &start.env, start.is_stored, for_tombstones));

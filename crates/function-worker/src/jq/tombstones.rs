@@ -56,10 +56,10 @@ pub(super) fn for_tombstones(program: Term<'_>) -> Term<'_> {
     joined(derived, BinaryOp::Pipe(None), without_headers)
 }
 
-/// Whether a jq program sets the key from the value. It only parses the text, but recurses as deeply as that is nested.
-pub fn takes_key_from_value(code: &str) -> bool {
+/// Whether a jq program sets the key from the value.
+pub(super) fn takes_key_from_value(code: &str) -> bool {
     let (numerals, mut derivation) = (Numerals::for_code(code), Derivation::default());
-    if let Ok(program) = super::syntax::parse(code, &numerals, false) {
+    if let Ok(program) = super::syntax::parse(code, &numerals, true) {
         derivation.step(&program);
     }
     derivation.from_value.contains("key")

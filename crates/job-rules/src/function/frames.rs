@@ -45,6 +45,8 @@ pub struct WorkerStart {
     pub runs_on_tombstones: bool,
     /// The program belongs to an existing job, so it may have a form that is rejected in a new program.
     pub is_stored: bool,
+    /// If a jq program must not take the key from the value, the reason with which it is then rejected.
+    pub key_objection: Option<String>,
     pub memory_bytes: u64,
     pub record_cpu_ms: u64,
 }

@@ -17,7 +17,9 @@ use ottla_iceberg::metadata::TableMetadata;
 use ottla_iceberg::position::{CaptureSource, CapturedOffsets, TablePosition, TableStanding};
 use ottla_iceberg::rows::RowDecoder;
 use ottla_metadata::image::Configs;
-use ottla_protocol::extensions::job_definition::{CaptureDefinition, CaptureStart};
+use ottla_protocol::extensions::job_definition::{
+    CaptureDefinition, CaptureStart, capture_offset_metadata,
+};
 use ottla_protocol::extensions::jobs::TableStatus;
 use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::sleep;
@@ -138,15 +140,16 @@ impl Writer<'_> {
                 table.metadata.standing(&source)?,
                 table.metadata.position()?,
             );
-            let offsets = match (standing, self.definition.restart) {
+            match (standing, self.definition.restart) {
                 (TableStanding::Current, _) => return Ok(table),
                 (TableStanding::Restarted, Some((_, CaptureStart::Table))) => {
-                    position.offsets.clone()
+                    position.restart(&source, position.offsets.clone());
                 }
-                (TableStanding::Restarted, Some((_, start))) => self.start_offsets(start).await?,
-                _ => Vec::new(),
-            };
-            position.restart(&source, offsets);
+                (TableStanding::Restarted, Some((_, start))) => {
+                    position.restart(&source, self.start_offsets(start).await?);
+                }
+                _ => position.begin_new_topic(&source),
+            }
             table = Box::pin(self.table.set_position(table, position)).await?;
         }
         Err(CaptureError::Contended)
@@ -230,7 +233,7 @@ impl Writer<'_> {
         .await
     }
 
-    /// A partition whose offset in the group a recovery has lowered, and its end at that time. It may have grown since.
+    /// A partition whose offset in the group a recovery or a restore has lowered, and its end at that time. It may have grown since.
     async fn find_lowered(&self, base: &TablePosition) -> Result<Option<(i32, i64)>, CaptureError> {
         let committed = self.group_offsets().await?;
         Ok(self.own_partitions().find_map(|partition| {
@@ -368,15 +371,13 @@ impl Writer<'_> {
         }
     }
 
-    /// The metadata of an offset says that the table has existed since the last restart. It also repeats the offset, so
-    /// that the capture notices when a recovery lowers it.
     async fn copy_to_group(
         &self,
         offsets: &BTreeMap<i32, i64>,
         position: &TablePosition,
     ) -> Result<(), CaptureError> {
         let committed = |offset| CommittedOffset {
-            metadata: format!("{} {offset}", position.source.restart_ms),
+            metadata: capture_offset_metadata(position.source.restart_ms, offset),
             ..CommittedOffset::new(Offset(offset))
         };
         let offsets = offsets

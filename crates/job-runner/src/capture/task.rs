@@ -53,9 +53,7 @@ pub(crate) async fn run(job: Instance) {
                 ..Progress::default()
             };
         }
-        if !settings.is_paused
-            && let Err(error) = Box::pin(advance(&job, &settings, &mut progress)).await
-        {
+        if let Err(error) = Box::pin(advance(&job, &settings, &mut progress)).await {
             tracing::debug!(partition = %job.name, group = job.group, %error, "A capture has failed, and starts again");
             (progress.is_current, progress.due_at) = (
                 false,
@@ -82,6 +80,7 @@ pub(crate) async fn run(job: Instance) {
             .map(|it| it.saturating_duration_since(Instant::now()));
         sleep(until_due.map_or(POLL_INTERVAL, |it| it.min(POLL_INTERVAL))).await;
     }
+    job.count_lost_with_topic(&job.runner.captures.missed_offsets);
 }
 
 /// Returns `None` if the writer must stop here.
@@ -107,8 +106,15 @@ async fn advance(
     let is_measured = progress
         .measured_at
         .is_some_and(|it| now - it < LAG_INTERVAL);
-    if !is_due && (!progress.is_current || is_measured) {
+    let is_idle = if settings.is_paused {
+        is_measured || progress.seen.is_none()
+    } else {
+        !is_due && (!progress.is_current || is_measured)
+    };
+    if is_idle {
         return Ok(());
+    } else if settings.is_paused {
+        progress.measured_at = Some(now);
     }
     let work = settings
         .work
@@ -117,16 +123,20 @@ async fn advance(
     let (principal, JobDefinition::Capture(definition)) = work? else {
         unreachable!("the configs are those of a capture")
     };
+    let image = broker.metadata_cache.current();
+    let Some(partitions) = image
+        .topic_by_id(job.topic_id)
+        .map(|it| it.partitions.len())
+    else {
+        return Ok(());
+    };
+    drop(image);
     let writer = Writer {
         job,
         principal,
         definition,
         configs: &settings.configs,
-        partitions: broker
-            .metadata_cache
-            .current()
-            .topic_by_id(job.topic_id)
-            .map_or(0, |it| it.partitions.len()),
+        partitions,
         table: Table::new(
             &job.runner,
             job.group.strip_prefix(ID_PREFIX).unwrap_or_default(),
@@ -134,7 +144,10 @@ async fn advance(
         )?,
     };
     let mut pending = pending_records(&writer, progress.seen.as_ref()).await?;
-    if is_due {
+    if settings.is_paused {
+        progress.status.pending_records = pending;
+        return Ok(());
+    } else if is_due {
         // It counts even if the round fails.
         progress.status.pending_records = pending;
         let mut is_behind = false;

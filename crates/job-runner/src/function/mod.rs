@@ -3,10 +3,12 @@
 //! - `task` is the loop of one partition.
 //! - `step` turns fetched records into the output of a transaction, and `commit` writes it.
 //! - `redrive_guard` keeps redriven records from bringing old values back.
+//! - `index_by_field` keeps a function from leaving outdated keys in an indexed topic.
 //! - `pool` gives each function a worker in turn, and `worker` talks to one process and replaces it when it ends.
 //! - [`modules`] stores WebAssembly modules in a topic.
 
 mod commit;
+mod index_by_field;
 pub mod modules;
 mod pool;
 mod redrive_guard;
@@ -14,6 +16,7 @@ mod step;
 mod task;
 mod worker;
 
+pub(crate) use index_by_field::key_objection;
 pub(crate) use pool::WorkerPool;
 pub(crate) use task::run;
 pub use worker::{FunctionWorker, WorkerError, WorkerEvents, worker_start};

@@ -34,6 +34,7 @@ pub(crate) struct WorkerPool {
 struct PlacedWorker {
     worker: FunctionWorker,
     definition: FunctionDefinition,
+    key_objection: Option<String>,
     placed_at: Instant,
     used_at: Instant,
     _place: OwnedSemaphorePermit,
@@ -89,12 +90,18 @@ impl WorkerPool {
         runner: &Arc<JobRunner>,
         group: &str,
         function: (&FunctionDefinition, &JobPrincipal),
+        key_objection: Option<String>,
     ) -> Result<WorkerTurn<'_>, WorkerError> {
         let slot = Arc::clone(self.slots.lock().entry(group.to_owned()).or_default());
         let mut slot = slot.lock_owned().await;
-        if slot.as_ref().is_none_or(|it| it.definition != *function.0) {
+        let is_current =
+            |it: &PlacedWorker| it.definition == *function.0 && it.key_objection == key_objection;
+        if !slot.as_ref().is_some_and(is_current) {
             *slot = None;
-            *slot = Some(self.place(runner, (group, true), function).await?);
+            *slot = Some(
+                self.place(runner, (group, true), function, key_objection)
+                    .await?,
+            );
         }
         Ok(WorkerTurn { pool: self, slot })
     }
@@ -105,8 +112,9 @@ impl WorkerPool {
         runner: &Arc<JobRunner>,
         group: &str,
         function: (&FunctionDefinition, &JobPrincipal),
+        key_objection: Option<String>,
     ) -> Result<(), WorkerError> {
-        self.place(runner, (group, false), function)
+        self.place(runner, (group, false), function, key_objection)
             .await?
             .worker
             .start()
@@ -118,6 +126,7 @@ impl WorkerPool {
         runner: &Arc<JobRunner>,
         (group, is_stored): (&str, bool),
         (definition, principal): (&FunctionDefinition, &JobPrincipal),
+        key_objection: Option<String>,
     ) -> Result<PlacedWorker, WorkerError> {
         let place = self.wait_for_place().await?;
         let module = match &definition.program {
@@ -137,6 +146,7 @@ impl WorkerPool {
             limits.record_cpu,
         );
         start.is_stored = is_stored;
+        start.key_objection.clone_from(&key_objection);
         let events = Arc::new(BrokerEvents {
             runner: Arc::downgrade(runner),
             group: group.to_owned(),
@@ -149,6 +159,7 @@ impl WorkerPool {
                 events,
             ),
             definition: definition.clone(),
+            key_objection,
             placed_at: Instant::now(),
             used_at: Instant::now(),
             _place: place,

@@ -21,6 +21,7 @@ use ottla_job_rules::redriven::reached_topics;
 use ottla_metadata::config::TopicTimestampType;
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use tokio::time::{Instant, sleep};
 
 use super::commit::CommitError;
@@ -44,7 +45,7 @@ struct PartitionCheck {
     keys: Option<WatchedKeys>,
 }
 
-/// Returns `None` unless the source, or a topic that the results reach, is compacted.
+/// Returns `None` unless the source, or a topic that the results reach, is compacted or has the key index `latest`.
 pub(super) fn guarded_topics(
     job: &Instance,
     image: &MetadataImage,
@@ -55,12 +56,17 @@ pub(super) fn guarded_topics(
     let config_of = |name: &str| Some(defaults.configs.resolve(&image.topic(name)?.configs));
     let first = targets.iter().map(String::as_str).collect();
     let reached = reached_topics(first, |it| image.job_targets_of(it));
-    let mut configs = reached.into_iter().chain([source]).filter_map(config_of);
+    let replaces_values = |name: &str| {
+        let index = image.topic(name).and_then(|it| it.configs.get(KEY_INDEX));
+        index.is_some_and(|it| KeyIndex::of_config(it) == KeyIndex::Latest)
+            || config_of(name).is_some_and(|it| it.cleanup.compact)
+    };
+    let is_guarded = reached.into_iter().chain([source]).any(replaces_values);
     let has_append_time = |name: &String| {
         config_of(name)
             .is_some_and(|it| it.message_timestamp_type == TopicTimestampType::LogAppendTime)
     };
-    configs.any(|it| it.cleanup.compact).then(|| GuardedTopics {
+    is_guarded.then(|| GuardedTopics {
         source_id: image
             .topic(source)
             .map(|it| it.id.to_string())

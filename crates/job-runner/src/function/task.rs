@@ -29,6 +29,7 @@ use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::commit::{CommitError, commit};
+use super::index_by_field::key_objection;
 use super::redrive_guard::guarded_topics;
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
 use crate::ancestors::AncestorWait;
@@ -105,6 +106,7 @@ pub(crate) async fn run(job: Instance) {
             }
         }
     }
+    job.count_lost_with_topic(&job.runner.metrics.function_expired);
 }
 
 /// Returns `None` if the function must stop here.
@@ -347,6 +349,7 @@ async fn process<'a>(
         runner,
         &job.group,
         (work.function, work.principal),
+        key_objection(&runner.broker, work.configs, work.function),
     ))
     .await
     .map_err(JobError::Worker)?;

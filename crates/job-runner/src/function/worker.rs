@@ -78,6 +78,7 @@ pub fn worker_start(
         value_format: function.value_format,
         runs_on_tombstones: function.runs_on_tombstones,
         is_stored: false,
+        key_objection: None,
         memory_bytes,
         record_cpu_ms: record_cpu.as_millis() as u64,
     }

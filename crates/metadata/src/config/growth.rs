@@ -4,7 +4,9 @@ use ottla_protocol::extensions::growth::{
     GRACE_TIME, GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME,
     REQUESTED_PARTITIONS, TARGET_RATE, TARGET_WINDOW,
 };
-use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
+use ottla_protocol::extensions::partition_counts::{
+    EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS,
+};
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
 use crate::image::Configs;
@@ -79,6 +81,13 @@ pub(super) const EARLIER: TopicConfigKey = TopicConfigKey {
     documentation: "The numbers of partitions that the topic has had, from the first to the last. The controller adds to it when \
                     a topic doubles, or when a topic with a key index gets more partitions. Jobs and lookups take the order of a \
                     key's records from it. It cannot be removed.",
+    ..HELD
+};
+pub(super) const HAS_ADDED: TopicConfigKey = TopicConfigKey {
+    name: HAS_ADDED_PARTITIONS,
+    kind: ConfigType::Boolean,
+    default: Some("false"),
+    documentation: "Whether partitions were added to the topic, which has moved its keys.",
     ..HELD
 };
 

@@ -3,12 +3,12 @@
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HISTORY, CAPTURE_HOLD, CAPTURE_INTERVAL,
     CAPTURE_PARTITION_BY, CAPTURE_RETENTION, CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS,
-    DEFAULT_FORMAT, FLUSH, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
-    FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
-    FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET,
-    PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET,
-    PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
-    REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
+    DEFAULT_FORMAT, FLUSH, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_IMMUTABLE,
+    FUNCTION_KEY_MESSAGE, FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC,
+    FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID,
+    PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_PREVIOUS_SECRET,
+    PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT,
+    PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{MISSED, PAUSED, SKIP};
@@ -58,6 +58,9 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(FUNCTION_JQ, "The jq program of the function, of at most 32,000 bytes."),
     key((FUNCTION_KEY_FORMAT, ConfigType::String, "text", FORMAT), "How a jq program sees keys: json, text, bytes (in \
         base64) or schema."),
+    key((FUNCTION_KEY_IMMUTABLE, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the fields from which a jq \
+        program takes the key never change for a key of the source. Otherwise, such a program cannot read a compacted topic and \
+        write to one with a key index."),
     text(FUNCTION_KEY_MESSAGE, "The message type of keys in a target with a Protobuf schema. The default is the type that \
         the key has in the source, or else the first message of the schema."),
     key((FUNCTION_PARTITIONER, ConfigType::String, "source", GroupValueRule::OneOf(&["source", "murmur2"])), "How results \

@@ -2,7 +2,9 @@
 
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
-use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, EarlierCounts};
+use ottla_protocol::extensions::partition_counts::{
+    EARLIER_PARTITION_COUNTS, EarlierCounts, HAS_ADDED_PARTITIONS,
+};
 
 use super::{
     ConfigType, ConfigValidator, ConfigValue, ConfigVisibility, InvalidConfig, TopicConfig,
@@ -44,13 +46,39 @@ impl TopicImage {
 
     /// Whether a key can be in another partition than its partitioner would choose now.
     pub fn may_have_moved_keys(&self) -> bool {
-        super::uses_growth(&self.configs) || self.configs.contains_key(EARLIER_PARTITION_COUNTS)
+        super::uses_growth(&self.configs) || self.has_added_partitions()
+    }
+
+    pub(crate) fn has_added_partitions(&self) -> bool {
+        self.listed_counts().is_some() || is_true(self.configs.get(HAS_ADDED_PARTITIONS))
     }
 
     pub fn earlier_counts(&self) -> EarlierCounts {
-        let config = self.configs.get(EARLIER_PARTITION_COUNTS);
-        EarlierCounts::of(config.map(String::as_str), self.partitions.len())
+        EarlierCounts::of(self.listed_counts().as_deref(), self.partitions.len())
     }
+
+    /// The value of [`EARLIER_PARTITION_COUNTS`]. A topic that could grow before the controller kept that list counts as having
+    /// doubled as often as its number of partitions allows.
+    pub(crate) fn listed_counts(&self) -> Option<String> {
+        let listed = self.configs.get(EARLIER_PARTITION_COUNTS).cloned();
+        let is_known = self.configs.contains_key(HAS_ADDED_PARTITIONS);
+        let can_grow = super::uses_growth(&self.configs)
+            && !self.has_expected_offsets()
+            && !is_compacted(&self.configs);
+        if listed.is_some() || is_known || !can_grow {
+            return listed;
+        }
+        let count = self.partitions.len();
+        let halves = (1..=count.max(1).trailing_zeros()).rev();
+        let halves = halves.map(|it| (count >> it).to_string());
+        halves.reduce(|list, next| format!("{list},{next}"))
+    }
+}
+
+/// Whether a topic with these overrides has a policy of its own that compacts it.
+pub(crate) fn is_compacted(configs: &Configs) -> bool {
+    let policy = configs.get("cleanup.policy");
+    policy.is_some_and(|it| it.contains("compact"))
 }
 
 /// Whether a topic with these overrides has a key index, or needs one because its old keys are only in the object store.
@@ -59,7 +87,8 @@ pub(super) fn needs_key_index(configs: &Configs) -> bool {
     configured_index(configs) != KeyIndex::None || is_tiered && key_index_config(configs).is_some()
 }
 
-/// The value that replaces the brokers' default for a topic with these overrides, so that no default removes its entities.
+/// The value that replaces the brokers' default for a topic with these overrides, so that no default removes its entities, or
+/// brings back a key that has moved and was then deleted.
 pub(super) fn own_default(
     overrides: &Configs,
     name: &str,
@@ -73,13 +102,30 @@ pub(super) fn own_default(
             Some(ConfigValue::Long(-1))
         }
         ("cleanup.policy", ConfigValue::List(policies))
-            if configured_index(overrides) == KeyIndex::History =>
+            if configured_index(overrides) == KeyIndex::History
+                || overrides.contains_key(EARLIER_PARTITION_COUNTS) =>
         {
             let others = policies.iter().filter(|it| *it != "compact");
             Some(ConfigValue::List(others.cloned().collect()))
         }
         _ => None,
     }
+}
+
+/// What the defaults of a cluster are for a topic with these overrides.
+pub fn defaults_for(overrides: &Configs, defaults: &Configs) -> Configs {
+    let own = |name: &str, text: &str| {
+        let default = ConfigValue::parse(super::topic_key(name)?.kind, text).ok()?;
+        Some(own_default(overrides, name, &default)?.to_string())
+    };
+    let each = defaults.iter();
+    each.map(|(name, text)| {
+        (
+            name.clone(),
+            own(name, text).unwrap_or_else(|| text.clone()),
+        )
+    })
+    .collect()
 }
 
 pub(super) fn check_key_index(

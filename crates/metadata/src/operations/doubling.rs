@@ -3,8 +3,12 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIONS};
+use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::KeyIndex;
-use ottla_protocol::extensions::partition_counts::EARLIER_PARTITION_COUNTS;
+use ottla_protocol::extensions::partition_counts::{
+    EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS,
+};
+use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +16,7 @@ use super::{
     CreatePartitions, CreatePartitionsOutcome, CreationDefaults, MetadataError,
     PartitionCountIncrease,
 };
-use crate::config::{GrowthConfig, MirrorConfig, uses_growth};
+use crate::config::{GrowthConfig, MirrorConfig, is_compacted, key_index_config, uses_growth};
 use crate::doubling::PartitionHold;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::record::{ConfigRecord, EARLIER_COUNTS_LEVEL, MetadataRecord};
@@ -118,6 +122,7 @@ fn add_with_holds(
     fits: impl Fn(&[MetadataRecord]) -> bool,
 ) -> (Vec<MetadataRecord>, Vec<CreatePartitionsOutcome>) {
     let (wanted, validate_only) = (request.topics.clone(), request.validate_only);
+    let defaults = Arc::clone(&request.defaults);
     let (partitions, mut outcomes) = request.decide(image, &fits);
     let mut records = Vec::new();
     for outcome in outcomes
@@ -125,7 +130,7 @@ fn add_with_holds(
         .filter(|it| it.result.is_ok() && !validate_only)
     {
         let topic = image.topic(&outcome.name);
-        records.extend(topic.and_then(|it| count_record(image, it)));
+        records.extend(topic.and_then(|it| count_record(image, it, &defaults)));
         let Some(topic) = topic.filter(|it| can_grow(it)) else {
             continue;
         };
@@ -157,17 +162,48 @@ fn add_with_holds(
     (records, outcomes)
 }
 
-/// Notes the number of partitions of a topic that gets more, if jobs or lookups depend on it.
-fn count_record(image: &MetadataImage, topic: &TopicImage) -> Option<MetadataRecord> {
-    let earlier = topic.configs.get(EARLIER_PARTITION_COUNTS);
+/// Notes that a topic gets more partitions. Kafka's tools would show the list of its earlier numbers, so that is kept only if jobs
+/// or lookups depend on it.
+fn count_record(
+    image: &MetadataImage,
+    topic: &TopicImage,
+    defaults: &CreationDefaults,
+) -> Option<MetadataRecord> {
+    if image.broker_below(EARLIER_COUNTS_LEVEL).is_some() || is_internal(&topic.name) {
+        return None;
+    }
+    let earlier = topic.listed_counts();
     let is_needed = earlier.is_some() || can_grow(topic) || topic.key_index() != KeyIndex::None;
     let is_mirror = MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror);
-    if !is_needed || is_mirror || image.broker_below(EARLIER_COUNTS_LEVEL).is_some() {
-        return None;
+    // The list would end a compaction that comes from the brokers' default.
+    let is_compacted_by_default =
+        !is_compacted(&topic.configs) && defaults.configs.resolve(&topic.configs).cleanup.compact;
+    if !is_needed || is_mirror || is_compacted_by_default {
+        let value = Some(true.to_string());
+        return Some(config_record(topic, HAS_ADDED_PARTITIONS, value));
     }
     let count = topic.partitions.len();
     let counts = earlier.map_or(count.to_string(), |it| format!("{it},{count}"));
     Some(config_record(topic, EARLIER_PARTITION_COUNTS, Some(counts)))
+}
+
+/// Keeps what is known of a topic's earlier partitions. Tools replace all configs with those of a file, which cannot know that.
+fn keep_counts(image: &MetadataImage, topic: Option<&TopicImage>, next: &mut Configs) {
+    for name in [EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS] {
+        if let Some(value) = topic.and_then(|it| it.configs.get(name)) {
+            next.entry(name.to_owned()).or_insert_with(|| value.clone());
+        }
+    }
+    if image.broker_below(EARLIER_COUNTS_LEVEL).is_some() {
+        return;
+    }
+    if let Some(counts) = topic.and_then(TopicImage::listed_counts) {
+        next.entry(EARLIER_PARTITION_COUNTS.to_owned())
+            .or_insert(counts);
+    } else if uses_growth(next) {
+        next.entry(HAS_ADDED_PARTITIONS.to_owned())
+            .or_insert_with(|| false.to_string());
+    }
 }
 
 /// A mirror gets its partitions, and the offsets of its groups, from its source.
@@ -189,6 +225,29 @@ fn config_record(topic: &TopicImage, name: &str, value: Option<String>) -> Metad
     })
 }
 
+/// Rejects the configs that need all records of a key in one partition, for a topic whose keys have moved, or for its clone. A
+/// restore and a link only bring back what the topic has had.
+pub(super) fn check_moved_keys(topic: &TopicImage, next: &Configs) -> Result<(), MetadataError> {
+    let (name, current) = (&topic.name, &topic.configs);
+    let is_mirror = MirrorConfig::of(next).is_some_and(|it| it.is_mirror);
+    let harm = if is_mirror || current.contains_key(RESTORING) {
+        return Ok(());
+    } else if is_compacted(next) && !is_compacted(current) && !topic.earlier_counts().is_empty() {
+        "has doubled, so it cannot become compacted: the older records of a moved key would never be replaced"
+    } else if key_index_config(next) == Some(EXPECTED_OFFSETS)
+        && !topic.has_expected_offsets()
+        && topic.has_added_partitions()
+    {
+        "has doubled or got more partitions, so it cannot have expected offsets: they would overlook the older records of a moved key"
+    } else {
+        return Ok(());
+    };
+    let text = format!(
+        "topic {name} {harm}. Copy it to a new topic with that config instead, for example with `ottla function create --jq .`"
+    );
+    Err(MetadataError::new(ErrorCode::InvalidConfig, text))
+}
+
 /// Checks the next configs of a topic, which may be new. Clients can neither set nor remove a hold.
 pub(super) fn settle_growth(
     image: &MetadataImage,
@@ -200,23 +259,9 @@ pub(super) fn settle_growth(
         Some(hold) => next.insert(HELD_PARTITIONS.to_owned(), hold.clone()),
         None => next.remove(HELD_PARTITIONS),
     };
-    // Tools replace all configs with those of a file, which cannot know this one.
-    if let Some(counts) = topic.and_then(|it| it.configs.get(EARLIER_PARTITION_COUNTS)) {
-        next.entry(EARLIER_PARTITION_COUNTS.to_owned())
-            .or_insert_with(|| counts.clone());
-    }
-    let is_compacted = |it: &Configs| {
-        it.get("cleanup.policy")
-            .is_some_and(|it| it.contains("compact"))
-    };
-    if is_compacted(next)
-        && topic.is_some_and(|it| !is_compacted(&it.configs) && !it.earlier_counts().is_empty())
-    {
-        let text = format!(
-            "topic {name} has doubled, so it cannot become compacted: the older records of a moved key would never be replaced. \
-             Copy it to a compacted topic instead, for example with `ottla function create --jq .`"
-        );
-        return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
+    keep_counts(image, topic.map(|it| &**it), next);
+    if let Some(topic) = topic {
+        check_moved_keys(topic, next)?;
     }
     let requested = next
         .get(REQUESTED_PARTITIONS)

@@ -8,7 +8,7 @@ use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::extensions::links::MIRROR;
 use ottla_protocol::types::TopicId;
 
-use super::doubling::settle_growth;
+use super::doubling::{check_moved_keys, settle_growth};
 use super::forwarding::ForwardingPlan;
 use super::internal_topics::check_fixed_configs;
 use super::links::{mirrored_id, settle_mirror};
@@ -95,14 +95,13 @@ impl<'a> TopicPlan<'a> {
         let history = history.map(|(name, value)| (name.clone(), value.clone()));
         settle_mirror(self.image, &topic.name, &history.collect(), &mut configs)?;
         settle_growth(self.image, &topic.name, &mut configs)?;
+        if let Some(source) = source {
+            check_moved_keys(source, &configs)?;
+        }
         let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
         let target = self.target_to_follow(&configs);
         let assignments = self.assign(topic, target.map(|it| it.partitions.len()))?;
-        let is_compacted = |it: &TopicImage| {
-            let policy = it.configs.get("cleanup.policy");
-            policy.is_some_and(|it| it.contains("compact"))
-        };
-        if let Some(target) = target.filter(|it| is_compacted(it))
+        if let Some(target) = target.filter(|it| crate::config::is_compacted(&it.configs))
             && target.partitions.len() != assignments.len()
         {
             let text = format!(

@@ -24,6 +24,7 @@ pub const FUNCTION_VALUE_FORMAT: &str = "ottla.function.value.format";
 pub const FUNCTION_KEY_MESSAGE: &str = "ottla.function.key.message";
 pub const FUNCTION_VALUE_MESSAGE: &str = "ottla.function.value.message";
 pub const FUNCTION_TOMBSTONES: &str = "ottla.function.tombstones";
+pub const FUNCTION_KEY_IMMUTABLE: &str = "ottla.function.key.immutable";
 pub const FUNCTION_PARTITIONER: &str = "ottla.function.partitioner";
 
 pub const PUSH_PREFIX: &str = "ottla.push.";
@@ -351,6 +352,12 @@ pub fn redrive_topic_name(dead_letter_topic: &str, job: &str) -> String {
     } else {
         format!("{dead_letter_topic}.{job}{REDRIVE_SUFFIX}")
     }
+}
+
+/// The metadata of an offset in the group of a capture. It says that the table has existed since this restart, and repeats the
+/// offset. A lower offset in the group therefore means that the log has lost its records from there on.
+pub fn capture_offset_metadata(restart_ms: i64, offset: i64) -> String {
+    format!("{restart_ms} {offset}")
 }
 
 /// Whether anybody who has the permissions of the job may change this config, and not only the job's user.

@@ -77,6 +77,11 @@ pub struct LookupReport {
     pub is_only_partition: bool,
     #[serde(skip_serializing_if = "EarlierCounts::is_empty")]
     pub earlier_counts: EarlierCounts,
+    /// Whether a key can be in another partition than its partitioner would choose now.
+    pub may_have_moved_keys: bool,
+    /// The new partitions of a doubling that consumers cannot read yet.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub held_partitions: Vec<i32>,
     /// What the broker has read to find the records.
     pub read_bytes: usize,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -6,6 +6,9 @@
 
 /// The topic config with the earlier numbers, from the first to the last.
 pub const EARLIER_PARTITION_COUNTS: &str = "ottla.earlier.partition.counts";
+/// The hidden topic config that says whether partitions were ever added. The controller sets it when it adds some, and when a topic
+/// gets a config of growth. Release 0.3.0 did not set it.
+pub const HAS_ADDED_PARTITIONS: &str = "ottla.has.added.partitions";
 
 /// The earlier numbers of partitions since which the topic has only been multiplied.
 #[derive(Clone, Debug, Default, Eq, PartialEq, serde::Deserialize, serde::Serialize)]

@@ -98,7 +98,13 @@ pub(super) async fn choose_ranges(
             counts.get(topic).copied().unwrap_or(0),
         ))
     };
-    let sources = Vec::from_iter(jobs.iter().map(|it| (it.group(), partitions_of(&it.topic))));
+    let inputs_of = |job: &Job| {
+        let topics = [&*job.topic]
+            .into_iter()
+            .chain(job.redrive_topic.as_deref());
+        Vec::from_iter(topics.flat_map(partitions_of))
+    };
+    let sources = Vec::from_iter(jobs.iter().map(|it| (it.group(), inputs_of(it))));
     let targets = BTreeSet::from_iter(
         jobs.iter()
             .flat_map(Job::written_topics)

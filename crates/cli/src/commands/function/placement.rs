@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::thread;
 
-use ottla_client::admin::ConfigResource;
 use ottla_client::{Client, ClientError, IsolationLevel};
 use ottla_job_rules::placement::base_of_keys;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use ottla_protocol::partitioner::partition_for_key;
 
 use crate::countdown::Countdown;
@@ -33,7 +31,7 @@ pub(in crate::commands) async fn new_placement(
     let Some(source_count) = partition_count(client, source).await? else {
         return Ok(None);
     };
-    let keeps_keys = jq.is_some_and(|it| holds_for(it, ottla_function_worker::keeps_keys));
+    let keeps_keys = jq.is_some_and(keeps_keys);
     let mut items = Vec::new();
     for target in targets {
         let Some(count @ 2..) = partition_count(client, target).await? else {
@@ -58,49 +56,12 @@ pub(in crate::commands) async fn new_placement(
 }
 
 /// Returns false for a program that is too long to examine.
-fn holds_for(code: &str, property: fn(&str) -> bool) -> bool {
+fn keeps_keys(code: &str) -> bool {
     let thread = thread::Builder::new().stack_size((code.len() + 64) * STACK_BYTES_PER_CHARACTER);
     thread::scope(|scope| {
-        let parsing = thread.spawn_scoped(scope, || property(code));
+        let parsing = thread.spawn_scoped(scope, || ottla_function_worker::keeps_keys(code));
         parsing.is_ok_and(|it| it.join().unwrap_or(false))
     })
-}
-
-/// Fails if a function would index the rows of a compacted topic by a field of their values. It does not see the earlier value
-/// of a row, so it could not remove the entry for that.
-pub(super) async fn check_index_by_field(
-    client: &Client,
-    (source, jq): (&str, &str),
-    targets: &[String],
-) -> Result<(), CommandError> {
-    // The cluster decides about a topic that this user cannot describe.
-    let config = async |topic: &str, name: &str| {
-        let (admin, resource) = (client.admin(), ConfigResource::Topic(topic.to_owned()));
-        let entries = admin.describe_configs(&resource, false).await.ok()?;
-        entries.into_iter().find(|it| it.name == name)?.value
-    };
-    if !holds_for(jq, ottla_function_worker::takes_key_from_value)
-        || !config(source, "cleanup.policy")
-            .await
-            .is_some_and(|it| it.contains("compact"))
-    {
-        return Ok(());
-    }
-    for target in targets {
-        if config(target, KEY_INDEX)
-            .await
-            .is_some_and(|it| KeyIndex::of_config(&it) != KeyIndex::None)
-        {
-            return Err(CommandError::Failed(format!(
-                "lookups in topic {} would return outdated records, because the function takes the key from the value, and cannot \
-                 delete the old key when a record of the compacted topic {} is replaced: let the producer write that topic too, \
-                 or, if the field never changes, set {KEY_INDEX} after you have created the function",
-                escaped(target),
-                escaped(source)
-            )));
-        }
-    }
-    Ok(())
 }
 
 /// Fails if a recent key of the topic is not in the partition in which expected offsets would look for it.

@@ -8,9 +8,9 @@ use clap::Args;
 use ottla_job_runner::function::modules::module_hash;
 use ottla_platform::files::read_limited;
 use ottla_protocol::extensions::job_definition::{
-    FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE, FUNCTION_TOMBSTONES,
-    FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, MODULE_BYTES_MAX, PartFormat,
-    is_module_hash,
+    FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_IMMUTABLE, FUNCTION_KEY_MESSAGE,
+    FUNCTION_TOMBSTONES, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
+    MODULE_BYTES_MAX, PartFormat, is_module_hash,
 };
 
 use crate::commands::job::definition::{JobChanges, read_text};
@@ -58,6 +58,10 @@ pub(super) struct ProgramArgs {
     /// Whether a record with a null value deletes the results of its key in the targets, or is run like any other record [default: forward]
     #[arg(long, value_name = "ACTION", value_parser = ["forward", "run"])]
     tombstones: Option<String>,
+
+    /// The fields from which the program takes the key never change, so it can index a compacted topic by them
+    #[arg(long)]
+    immutable_key: bool,
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), String> {
@@ -121,6 +125,10 @@ impl ProgramArgs {
             (FUNCTION_KEY_MESSAGE, self.key_message.clone()),
             (FUNCTION_VALUE_MESSAGE, self.value_message.clone()),
             (FUNCTION_TOMBSTONES, self.tombstones.clone()),
+            (
+                FUNCTION_KEY_IMMUTABLE,
+                self.immutable_key.then(|| true.to_string()),
+            ),
         ];
         if configs[0].1.as_ref().is_some_and(|it| it.trim().is_empty()) {
             return Err(CommandError::Usage(

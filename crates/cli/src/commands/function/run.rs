@@ -9,7 +9,7 @@ use ottla_protocol::extensions::job_definition::{
 use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
-use super::placement::{check_index_by_field, new_placement};
+use super::placement::new_placement;
 use super::program::ProgramArgs;
 use super::trial::TestFunctionArgs;
 use crate::commands::job::JobArgs;
@@ -119,9 +119,6 @@ impl CreateFunctionArgs {
             (FUNCTION_TO, Some(self.to.join(","))),
             (DEAD_LETTER_TOPIC, self.dead_letters),
         ]);
-        if let Some(jq) = configs.get(FUNCTION_JQ).and_then(Option::as_deref) {
-            check_index_by_field(&client, (&self.job.topic, jq), &self.to).await?;
-        }
         if self.partitioner.is_some() {
             configs.insert(FUNCTION_PARTITIONER, self.partitioner);
         } else {

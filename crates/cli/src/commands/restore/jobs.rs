@@ -1,11 +1,14 @@
 //! Restores jobs. They come back paused, because the old cluster may have delivered more records after the backup.
 
-use ottla_client::admin::{AlterConfigOp, ConfigResource, Job};
-use ottla_client::{Client, ClientError};
+use std::collections::BTreeMap;
+
+use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job};
+use ottla_client::{Client, ClientError, IsolationLevel};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::extensions::job_definition::{
-    OPERATING_CONFIGS, PLACEMENT, RESTART, job_source,
+    OPERATING_CONFIGS, PLACEMENT, REDRIVE_TOPIC, RESTART, capture_offset_metadata, job_source,
+    redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
@@ -16,6 +19,7 @@ use ottla_protocol::{ErrorCode, Offset, ProducerEpoch};
 use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
 use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::scan;
 
 /// Whether a topic config would change or reject the records that are restored.
 pub(super) fn acts_on_records(name: &str) -> bool {
@@ -45,13 +49,17 @@ pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
             || groups.contains(&it.id)
             || live.iter().any(|job| job.group() == it.id)
     });
+    let topics = &manifest.topics;
     manifest.group_configs.retain(|id, configs| {
         if !id.starts_with(ID_PREFIX) {
             return true;
         }
+        let has_redrives =
+            redrive_topic(configs).is_some_and(|it| topics.iter().any(|topic| topic.name == it));
         // The offsets that it was to skip may change.
         configs.retain(|name, _| {
             [PLACEMENT, MISSED].contains(&name.as_str())
+                || name == REDRIVE_TOPIC && has_redrives
                 || !OPERATING_CONFIGS.contains(&name.as_str())
         });
         configs.insert(PAUSED.to_owned(), "true".to_owned());
@@ -134,22 +142,20 @@ pub(super) fn metadata_of(position: Position, topic_id: String) -> String {
     .encode()
 }
 
-/// Makes the positions of a job refer to the ID that its topic has in this cluster.
+/// Makes the positions of a job refer to the IDs that its topics have in this cluster.
 pub(super) async fn with_topic_id(
     client: &Client,
     group: &BackedUpGroup,
 ) -> Result<BackedUpGroup, ClientError> {
     let mut group = group.clone();
-    if let Some(first) = group
-        .offsets
-        .iter()
-        .find(|it| position_in(&group.id, it).is_some())
-    {
-        let id = client.admin().describe_topic(&first.topic).await?.id;
-        for committed in &mut group.offsets {
-            if let Some(position) = position_in(&group.id, committed) {
-                committed.metadata = metadata_of(position, id.to_string());
+    let mut ids = BTreeMap::new();
+    for committed in &mut group.offsets {
+        if let Some(position) = position_in(&group.id, committed) {
+            if !ids.contains_key(&committed.topic) {
+                let described = client.admin().describe_topic(&committed.topic).await?;
+                ids.insert(committed.topic.clone(), described.id);
             }
+            committed.metadata = metadata_of(position, ids[&committed.topic].to_string());
         }
     }
     Ok(group)
@@ -196,16 +202,32 @@ pub(super) async fn pause_all(
     Ok(())
 }
 
-/// A capture would take its restored topic for a new one, and add the rows that its table already has.
+/// A capture would take its restored topic for a new one, and add the rows that its table already has. If the topic exists, the
+/// capture also learns where the restored records end, because new records can get offsets that its table has.
 pub(in crate::commands) async fn continue_tables(
     client: &Client,
     live: &[Job],
 ) -> Result<(), ClientError> {
-    let restart = format!("{}:table", ottla_platform::clock::system().now_ms());
+    let (admin, restart_ms) = (client.admin(), ottla_platform::clock::system().now_ms());
+    let restart = format!("{restart_ms}:table");
     let change = [AlterConfigOp::new(RESTART, Some(&restart))];
     for job in live.iter().filter(|it| it.kind == JobKind::Capture) {
         let group = ConfigResource::Group(job.group());
-        client.admin().alter_configs(&group, &change, false).await?;
+        admin.alter_configs(&group, &change, false).await?;
+        let count = match admin.describe_topic(&job.topic).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
+            topic => topic?.partitions.len(),
+        };
+        let partitions = Vec::from_iter(scan::partitions_of(&job.topic, count as i32));
+        let ranges = scan::ranges(client, &partitions, IsolationLevel::ReadUncommitted).await?;
+        let lowered_to = |end| CommittedOffset {
+            metadata: capture_offset_metadata(restart_ms, i64::MAX),
+            ..CommittedOffset::new(end)
+        };
+        let ends = ranges.into_iter().map(|it| (it.0, lowered_to(it.1.end)));
+        let ends = ends.collect();
+        let committed = admin.commit_group_offsets(&job.group(), &ends).await?;
+        committed.into_values().collect::<Result<(), _>>()?;
     }
     Ok(())
 }

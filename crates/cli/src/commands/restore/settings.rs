@@ -6,7 +6,9 @@
 //! off, unless the user declines that and the backup shows that the topic had this limit.
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
-use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting, is_true};
+use ottla_metadata::config::{
+    TopicConfigDefaults, defaults_for, dynamic_topic_default_setting, is_true,
+};
 use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::records::restored::RESTORING;
 
@@ -78,6 +80,20 @@ pub(super) struct TopicSettings {
 impl SettingRules {
     /// `own` are the topic's configs in the backup, and `existing` those that it has in the cluster.
     pub(super) fn decide(
+        &self,
+        own: &ConfigValues,
+        existing: Option<&ConfigValues>,
+        contents: Option<&TopicContents>,
+    ) -> TopicSettings {
+        let rules = SettingRules {
+            source: defaults_for(own, &self.source),
+            target: defaults_for(own, &self.target),
+            ..*self
+        };
+        rules.decide_with_own_defaults(own, existing, contents)
+    }
+
+    fn decide_with_own_defaults(
         &self,
         own: &ConfigValues,
         existing: Option<&ConfigValues>,

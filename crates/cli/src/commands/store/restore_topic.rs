@@ -124,6 +124,7 @@ impl RestoreTopicArgs {
             wait_for_records(&session, &request.name, restored.partitions.len()).await?;
         }
         wait_for_leaders(&session, &request.name, restored.partitions.len()).await?;
+        continue_tables(&session.client, &readers).await?;
         message!("restored topic {name}");
         Ok(())
     }

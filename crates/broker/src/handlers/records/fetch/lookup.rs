@@ -7,6 +7,7 @@ use bytes::Bytes;
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
+use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::TopicImage;
 use ottla_network::server::TopicUse;
 use ottla_platform::planted::PlantedBug;
@@ -123,12 +124,18 @@ impl Lookup {
         self.report.partitions = topic.partitions.len();
         self.report.is_only_partition = topic.partitions.len() == 1 || topic.has_expected_offsets();
         self.report.earlier_counts = topic.earlier_counts();
+        self.report.may_have_moved_keys = topic.may_have_moved_keys();
+        if self.request.kind == LookupKind::Status
+            && let Some(hold) = PartitionHold::of(&topic.configs)
+        {
+            self.report.held_partitions = hold.held_partitions().collect();
+        }
         let has_offset = self.from > Offset::ZERO || self.request.min_offset >= Offset::ZERO;
         match self.request.choice {
             PartitionChoice::First if has_offset && !self.report.is_only_partition => {
                 Err(LookupProblem::NeedsPartition.into())
             }
-            PartitionChoice::Partitioner if topic.may_have_moved_keys() => {
+            PartitionChoice::Partitioner if self.report.may_have_moved_keys => {
                 Err(LookupProblem::KeysMove.into())
             }
             _ => Ok(replica(call, topic, number)
@@ -143,7 +150,10 @@ impl Lookup {
     ) -> Result<FetchPartitionResponse, LookupFailure> {
         let epoch = partition.leading_epoch().ok_or(NOT_LEADER)?;
         if self.request.kind == LookupKind::Status {
-            self.report.status = Some(self.broker.key_index_status(partition).await?);
+            self.report.status = match self.broker.key_index_status(partition).await {
+                Err(LookupProblem::NoIndex) => None,
+                status => Some(status?),
+            };
             return Ok(FetchPartitionResponse::default());
         }
         let query = KeyQuery {
