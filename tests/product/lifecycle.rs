@@ -5,6 +5,7 @@
 //!
 //! With `LIFECYCLE_SEED`, one more case runs a random sequence of operations. The suite `upgrade` covers upgrades.
 
+mod conversions;
 mod copies;
 mod doubling;
 mod event_store;
@@ -61,6 +62,7 @@ pub(crate) fn suite() -> Suite {
     event_types::add(&mut suite);
     pairs::add(&mut suite);
     readers::add(&mut suite);
+    conversions::add(&mut suite);
     copies::add(&mut suite);
     hazards::add(&mut suite);
     suite.standalone("state_survives_five_switchovers_under_load", || {

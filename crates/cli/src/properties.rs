@@ -88,7 +88,7 @@ pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a Stri
                 *it != ottla_metadata::config::JOB_PRINCIPAL
                     && !ottla_protocol::extensions::links::is_mirror_config(it)
                     && !ottla_protocol::extensions::growth::is_growth_state(it)
-                    && *it != ottla_protocol::extensions::partition_counts::HAS_ADDED_PARTITIONS
+                    && *it != ottla_protocol::extensions::partition_counts::GROWN_AT
             }),
         ) {
             message!(

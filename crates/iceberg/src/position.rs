@@ -85,6 +85,8 @@ pub struct CapturedOffsets {
     pub begun_ms: i64,
     /// How many the topic has.
     pub partitions: usize,
+    /// If the topic says so, how many it had before its doublings, and the time of the last one.
+    pub doubled: Option<(usize, i64)>,
     pub newest_columns: Option<NewestColumns>,
 }
 
@@ -150,6 +152,10 @@ impl TablePosition {
         self.offsets.get(partition as usize).copied().unwrap_or(0)
     }
 
+    pub fn doubled_ms(&self) -> Option<i64> {
+        self.doubled.map(|it| it.1)
+    }
+
     /// Continues with other offsets, and perhaps with another cluster or topic ID.
     pub fn restart(&mut self, source: &CaptureSource, offsets: Vec<i64>) {
         let earlier = std::mem::replace(&mut self.source, source.clone());
@@ -211,6 +217,7 @@ impl TablePosition {
             self.doubled = is_doubling.then_some((first, captured.begun_ms));
             self.partitions = captured.partitions;
         }
+        self.doubled = captured.doubled.or(self.doubled);
         let newest = self
             .newest_columns
             .take()

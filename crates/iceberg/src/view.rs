@@ -180,10 +180,14 @@ impl StateView {
                 .columns
                 .iter()
                 .filter(|it| !own.contains(&it.id) && Some(*it) != flag);
+            // Text and bytes have no message type.
+            let message =
+                find("_value_message").filter(|_| values.clone().any(|it| it.name != "value"));
             let shown = [find("_key")?]
                 .into_iter()
                 .chain(values)
-                .chain([find("_timestamp")?]);
+                .chain([find("_timestamp")?])
+                .chain(message);
             (
                 [shown.map(ViewColumn::of).collect(), Vec::new()],
                 flag.map(|it| (it, "true")),
@@ -192,7 +196,7 @@ impl StateView {
         let name = |source| Some(find(source)?.name.clone());
         Some(StateView {
             families: position.doubled.map_or(position.partitions, |it| it.0),
-            doubled_ms: position.doubled.map(|it| it.1),
+            doubled_ms: position.doubled_ms(),
             key: name("_key")?,
             partition: name(PARTITION)?,
             offset: name("_offset")?,

@@ -30,6 +30,16 @@ pub struct ExactOptions<'a> {
     pub is_source_text: Option<SourceTextCheck<'a>>,
     /// Whether the source has this number. It is asked only about a number that would be rounded.
     pub is_source_number: Option<&'a dyn Fn(f64) -> bool>,
+    pub events: Option<&'a dyn SourceEvents>,
+}
+
+/// What keeps an Avro record from becoming another type of event. The arguments are full names.
+pub trait SourceEvents {
+    /// Whether the source has a record of this type in a union.
+    fn has(&self, name: &str) -> bool;
+
+    /// Whether these are two types of events in the topic of the source.
+    fn are_distinct(&self, one: &str, other: &str) -> bool;
 }
 
 /// The numbers in a JSON text.

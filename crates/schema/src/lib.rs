@@ -33,7 +33,7 @@ mod typed;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
-pub use exact::{ExactOptions, JsonNumbers};
+pub use exact::{ExactOptions, JsonNumbers, SourceEvents};
 pub use json_strings::plain_length;
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,

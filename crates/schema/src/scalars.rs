@@ -38,6 +38,9 @@ pub(crate) enum Misfit {
     #[cfg(feature = "schemas")]
     #[error("an object has members that its schema does not declare")]
     Undeclared,
+    #[cfg(feature = "schemas")]
+    #[error("a message has fields that its schema does not define")]
+    UnknownField,
 }
 
 /// `bytes` are the number without its scale, in two's complement.

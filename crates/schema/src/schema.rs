@@ -346,7 +346,9 @@ impl Schema {
             )),
             Language::Avro(schema) => {
                 let is_same = options.source.is_some_and(|it| std::ptr::eq(it, self));
-                let source = source.filter(|_| !is_same);
+                let source = source.filter(|_| {
+                    !is_same || options.events.is_some() && !self.type_names().branches.is_empty()
+                });
                 schema.encode(style, (options, source), json, payload_bytes_max)
             }
             #[cfg(feature = "schemas")]
@@ -453,6 +455,31 @@ impl Schema {
             Language::Protobuf(schema) => schema.find_message(name),
             _ => None,
         }
+    }
+
+    /// Whether the Protobuf schema defines or imports the message with this full name.
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only Protobuf has messages")
+    )]
+    pub fn knows_message(&self, name: &str) -> bool {
+        match &self.0 {
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.knows_message(name),
+            _ => false,
+        }
+    }
+
+    /// Whether it is a Protobuf schema with more than one message at its top level.
+    pub fn has_several_messages(&self) -> bool {
+        // This payload selects the second one.
+        self.message_name(&[2, 2]).is_some()
+    }
+
+    /// Whether the JSON has a record of this Avro type at the path, and no other type, so that it does not name the type. A
+    /// step is the name of a member, or `None` for any item.
+    pub fn implies_type(&self, path: &[Option<&str>], name: &str) -> bool {
+        self.avro().is_some_and(|it| it.implies_type(path, name))
     }
 
     /// The name of the Protobuf message that the payload holds, without the package.

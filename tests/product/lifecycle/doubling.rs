@@ -9,8 +9,10 @@ use ottla_tests::registry::RegistryClient;
 use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
 use ottla_tests::{Suite, standalone_cases};
+use serde_json::json;
 
 use super::surroundings::moving_key;
+use crate::product::capture::lake::Lake;
 use crate::product::common::job_broker::JobBroker;
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{SETTLED_WITHIN, json_of};
@@ -29,6 +31,8 @@ pub(super) fn add(suite: &mut Suite) {
         a_redrive_finds_the_newer_record_of_a_key_that_has_moved,
         a_redrive_finds_a_newer_record_after_partitions_were_added,
         a_reader_that_may_not_describe_configs_gets_the_newest_record,
+        a_child_is_newer_than_its_parent_whatever_their_timestamps,
+        a_scan_waits_for_a_transaction_that_hides_its_key,
         jobs_pass_the_transactions_at_the_end_of_a_parent,
         a_lookup_with_a_partitioner_finds_keys_from_before_partitions_were_added,
     );
@@ -88,6 +92,7 @@ fn a_read_model_that_is_rebuilt_equals_the_one_that_was_built_live() {
     broker.function(line, program).succeed();
     expect_histories(&broker, "out");
     expect_histories(&broker, "rebuilt");
+    expect_histories(&broker, "in");
 }
 
 fn expect_histories(broker: &JobBroker, topic: &str) {
@@ -314,4 +319,40 @@ fn jobs_pass_the_transactions_at_the_end_of_a_parent() {
         ["1", "2"].map(|it| endpoint.requests_with(it).len()),
         [1, 0]
     );
+}
+
+fn a_child_is_newer_than_its_parent_whatever_their_timestamps() {
+    let (lake, broker) = Lake::start();
+    broker.run(
+        "config alter topic in --set ottla.key.index=latest --set ottla.partitions.quiet.ms=1000",
+    );
+    // Another partitioner would still put this key into the parent.
+    let is_ambiguous = |key: &String| key_hashes(key.as_bytes()).map(|it| it % 2)[..2] == [1, 0];
+    let key = (0..).map(|it| format!("k{it}")).find(is_ambiguous).unwrap();
+    broker.run(&format!("produce in --key {key} --value old"));
+    broker.run("topic grow in --wait");
+    let minute_ago_ms = ottla_platform::clock::system().now_ms() - 60_000;
+    let newer = json!({"key": key, "value": "new", "timestamp": minute_ago_ms});
+    let producing = broker.tool("produce in --input records");
+    producing.stdin(newer.to_string()).succeed();
+    broker.run(&format!("get in {key}")).expect_lines(&["new"]);
+
+    broker.run("capture create c --topic in --value text");
+    assert_eq!(lake.column(&broker, "value"), ["new", "old"]);
+    let view = broker.run("capture view c");
+    view.expect_text(r#""_kafka_partition" % 1"#);
+}
+
+fn a_scan_waits_for_a_transaction_that_hides_its_key() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("produce in --key ann --value old");
+    broker.run("produce in --key bob --value only");
+    let RecordAccess { client, runtime } = RecordAccess::at(&broker.0.bootstrap());
+    let mut producer = runtime.block_on(TestTransactionalProducer::begin(&client, "t", "in", 0));
+    runtime.block_on(producer.write(1, b"open"));
+    broker.run("produce in --key ann --value new");
+    broker.expect_error("get in ann --timeout 300ms", "transaction at offset 2");
+    broker.run("get in bob").expect_lines(&["only"]);
+    runtime.block_on(producer.end(false));
+    broker.run("get in ann").expect_lines(&["new"]);
 }

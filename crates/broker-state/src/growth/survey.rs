@@ -135,6 +135,17 @@ async fn report_parents(
     let parents = hold.map(|it| it.parents);
     let confirmed = read.await.unwrap_or_default().into_iter().map(
         async |(number, epoch, partition, mut report)| {
+            // The timestamps of producers can be much older than their records.
+            if let Some(unread) = report
+                .unread
+                .as_mut()
+                .filter(|it| it.timestamp_ms.is_some())
+            {
+                let place = Some(((topic.id, number), unread.offset));
+                let ages = broker.groups.lag_meter.ages(vec![place]).await;
+                let written_ms = ages[0].map(|it| broker.clock.now_ms() - (it * 1000.0) as i64);
+                unread.timestamp_ms = unread.timestamp_ms.max(written_ms);
+            }
             let progress = broker
                 .statuses
                 .growth

@@ -273,6 +273,7 @@ impl Client {
                 .boxed(),
             order: PartitionOrder {
                 counts: report.earlier_counts,
+                grown_at_ms: report.grown_at_ms,
                 partitions: count,
             },
         })
@@ -339,6 +340,7 @@ impl Client {
         Ok(KeyLayout {
             order: PartitionOrder {
                 counts: report.earlier_counts,
+                grown_at_ms: report.grown_at_ms,
                 partitions: report.partitions.max(topic.partitions.len()),
             },
             may_have_moved_keys: report.may_have_moved_keys,

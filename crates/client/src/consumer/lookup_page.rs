@@ -27,6 +27,8 @@ pub struct LookupPage {
 #[derive(Clone, Debug, Default)]
 pub struct PartitionOrder {
     pub counts: EarlierCounts,
+    /// When the topic last got partitions, if that is known.
+    pub grown_at_ms: Option<i64>,
     /// The present number of partitions.
     pub partitions: usize,
 }
@@ -50,7 +52,7 @@ impl PartitionOrder {
     /// Of the newest records of a key in several partitions, removes those that a later partition has replaced.
     ///
     /// Producers can have different partitioners. A record therefore stays if one of them would still put it there, and
-    /// its timestamp is the later one.
+    /// its timestamp is later than both that of the other record and the last doubling.
     pub fn remove_outdated(&self, pages: &mut [LookupPage], lookup: &KeyLookup) {
         let newest = |it: &LookupPage| Some((it.partition.partition, it.records.last()?.timestamp));
         let all = Vec::from_iter(
@@ -67,7 +69,8 @@ impl PartitionOrder {
                 let mut later = all
                     .iter()
                     .filter(|it| self.counts.is_ancestor(number, it.0));
-                later.all(|it| hashes.iter().any(is_home) && record.timestamp > it.1)
+                let is_recent = self.grown_at_ms.is_some_and(|it| record.timestamp > it);
+                later.all(|it| is_recent && hashes.iter().any(is_home) && record.timestamp > it.1)
             });
         }
     }

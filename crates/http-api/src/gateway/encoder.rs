@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::registry::{RegistryState, SchemaKey, SubjectName, SubjectVersion};
 use ottla_record_formats::{FoundSchema, RecordPart, SchemaName};
-use ottla_schema::{Mismatch, Schema, SchemaType, compact_json};
+use ottla_schema::{JsonStyle, Mismatch, Schema, SchemaType, compact_json};
 
 use super::call::GatewayCall;
 use super::error::{GatewayError, GatewayErrorCode};
@@ -149,9 +149,19 @@ impl PartEncoder {
         }
     }
 
-    /// May block if it has a schema.
-    pub(super) fn encode(&self, part: RecordPart, json: &str) -> Result<Vec<u8>, GatewayError> {
+    /// May block if it has a schema. `message` names another Protobuf message than the first.
+    pub(super) fn encode(
+        &self,
+        part: RecordPart,
+        message: Option<&str>,
+        json: &str,
+    ) -> Result<Vec<u8>, GatewayError> {
         let encoded = match self {
+            PartEncoder::Base64 | PartEncoder::Json | PartEncoder::Text if message.is_some() => {
+                Err(Mismatch(
+                    "a message type needs the format protobuf".to_owned(),
+                ))
+            }
             PartEncoder::Base64 => from_base64(json)
                 .ok_or_else(|| Mismatch("expected a base64-encoded string".to_owned())),
             PartEncoder::Json => compact_json(json.as_bytes()).map(String::into_bytes),
@@ -160,7 +170,7 @@ impl PartEncoder {
                 .map_err(|_| Mismatch("expected a string".to_owned())),
             PartEncoder::Schema(found) => found
                 .schema
-                .encode(json, PRODUCED_BYTES_MAX)
+                .encode_as(JsonStyle::Standard, message, json, PRODUCED_BYTES_MAX)
                 .map(|it| found.name.prefix(&it)),
         };
         encoded.map_err(|why| {

@@ -25,6 +25,8 @@ pub(super) struct EnvelopedRecord {
     pub(super) partition: Option<i32>,
     pub(super) key: Option<Range<usize>>,
     pub(super) value: Option<Range<usize>>,
+    /// The Protobuf message type of the value, unless it is the first.
+    pub(super) value_message: Option<String>,
 }
 
 const SCHEMA_MEMBERS: [&str; 4] = [
@@ -72,6 +74,12 @@ fn record(text: &str, json: JsonSlice<'_>) -> Result<EnvelopedRecord, GatewayErr
         match &*name {
             "key" => record.key = Some(range),
             "value" => record.value = Some(range),
+            "value_message" => {
+                let message = value
+                    .scalar()
+                    .ok_or_else(|| unprocessable("value_message must be a string."));
+                record.value_message = Some(message?);
+            }
             "partition" => record.partition = Some(number(&name, value)?),
             name => return Err(unknown_member(name)),
         }

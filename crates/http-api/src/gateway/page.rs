@@ -13,11 +13,12 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::Response;
 use hyper::header::CONTENT_LENGTH;
+use ottla_broker_state::schemas::subject_of;
 use ottla_client::consumer::{FetchOutcome, FetchedRecords, PartitionFetch};
 use ottla_client::{ConsumerConfig, IsolationLevel, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
-use ottla_record_formats::decode::decode_with_schema;
+use ottla_record_formats::decode::{SchemaSource, decode_with_schema, schema_reference};
 use ottla_record_formats::{DecodeError, RecordPart};
 use ottla_schema::{JsonStyle, compact_json};
 use serde_json::json;
@@ -223,9 +224,11 @@ fn record_json(
         EmbeddedFormat::CloudEvents => event_json(record).map_err(mismatch),
         _ => part_json(call, format, topic, RecordPart::Key, record).and_then(|key| {
             let value = part_json(call, format, topic, RecordPart::Value, record)?;
+            let message = ambiguous_message(call, format, topic, record);
+            let message = message.map_or(String::new(), |it| format!(r#","value_message":{}"#, to_json(&it)));
             let topic = to_json(&&**topic);
             Ok(format!(
-                r#"{{"topic":{topic},"key":{key},"value":{value},"partition":{partition},"offset":{offset}}}"#
+                r#"{{"topic":{topic},"key":{key},"value":{value}{message},"partition":{partition},"offset":{offset}}}"#
             ))
         }),
     };
@@ -238,6 +241,27 @@ fn record_json(
         ),
         details: json!({"topic": &**topic, "partition": partition, "offset": offset}),
     })
+}
+
+/// The message type of a value, if its topic can have several that the JSON does not tell apart. Other records keep exactly the
+/// form of Confluent's REST Proxy.
+fn ambiguous_message(
+    call: &GatewayCall,
+    format: EmbeddedFormat,
+    topic: &str,
+    record: &Record,
+) -> Option<String> {
+    let part = matches!(format, EmbeddedFormat::Schema(_)).then_some(RecordPart::Value)?;
+    let (name, payload) = schema_reference(record, part)?;
+    let schema = ReadableSchemas(call.rights())
+        .find(topic, part, name)
+        .ok()?
+        .schema;
+    let image = call.broker().metadata_cache.current();
+    let subject = subject_of(image.registry(), topic, part);
+    let has_subject = image.registry().live_versions(&subject).next().is_some();
+    let message = schema.message_type(&payload)?;
+    (schema.has_several_messages() || !has_subject).then(|| message.to_owned())
 }
 
 fn part_json(

@@ -180,7 +180,13 @@ fn encode(
     let (mut records, mut size_bytes) = (Vec::new(), 0);
     for (index, record) in envelope.records.iter().enumerate() {
         let encode = |encoder: &PartEncoder, part, range: &Option<Range<usize>>| {
-            let encoded = range.clone().map(|it| encoder.encode(part, &text[it]));
+            let message = record
+                .value_message
+                .as_deref()
+                .filter(|_| part == RecordPart::Value);
+            let encoded = range
+                .clone()
+                .map(|it| encoder.encode(part, message, &text[it]));
             encoded.transpose().map_err(|why| why.in_record(index))
         };
         let record = NewRecord {

@@ -25,6 +25,8 @@ use ottla_schema::{
 
 use super::decoding::{BYTE_ORDER_MARK, data_of, decode, schema_header, schema_name};
 pub use super::decoding::{CodecError, SchemaLookup, WebhookBody, as_json, webhook_body};
+pub use super::events::EventCheck;
+use super::events::RecordEvents;
 use super::frames::{
     FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_types,
 };
@@ -34,6 +36,8 @@ pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
 
 /// The topic of a tombstone that has to reach every target, because the program routes records by their values.
 pub const ALL_TARGETS: &str = "*";
+/// The header with the message type of a value that has lost its schema.
+const VALUE_MESSAGE: &str = "ottla-value-message";
 /// Why a tombstone fails.
 pub const UNKNOWN_KEY: &str = "cannot tell which key this tombstone deletes in the target, because it has no value: have the \
     program take the key from the record's key, or test for `.value == null` first";
@@ -49,6 +53,7 @@ pub struct FunctionCodec<'a> {
     pub source: &'a str,
     pub schemas: SchemaLookup<'a>,
     pub is_in_subject: SubjectCheck<'a>,
+    pub are_distinct_events: EventCheck<'a>,
 }
 
 /// The key or the value of a record of the source.
@@ -185,14 +190,40 @@ impl FunctionCodec<'_> {
             };
             Ok::<_, CodecError>(source.finish(written, result.headers.is_some(), &mut headers))
         };
-        let (key, value) = (write(key, &result.key)?, write(value, &result.value)?);
+        let (key, data) = (write(key, &result.key)?, write(value, &result.value)?);
+        if let Some(message) = self.lost_message(value, target, &result.value)? {
+            headers.retain(|it| it.key != VALUE_MESSAGE);
+            headers.push(RecordHeader {
+                key: VALUE_MESSAGE.into(),
+                value: Some(message.into()),
+            });
+        }
         Ok(Record {
             offset: original.offset,
             timestamp: result.timestamp,
             key,
-            value,
+            value: data,
             headers,
         })
+    }
+
+    /// The message type of a value that becomes JSON, if its Protobuf schema has other messages too.
+    fn lost_message(
+        &self,
+        value: &SourcePart<'_>,
+        target: &str,
+        content: &ResultPart,
+    ) -> Result<Option<String>, CodecError> {
+        let becomes_json = matches!(content, ResultPart::Equal | ResultPart::Json(_))
+            && self.decodes(value.part)
+            && self.chosen_schema(target, value.part)?.is_none();
+        let original = if becomes_json {
+            self.original(value)?
+        } else {
+            None
+        };
+        let original = original.filter(|it| it.0.has_several_messages());
+        Ok(original.and_then(|(schema, payload)| Some(schema.message_name(&payload)?.to_owned())))
     }
 
     /// `is_always` says that the program changes this part in no record.
@@ -335,7 +366,14 @@ impl FunctionCodec<'_> {
                 _ => texts().contains(text, kind),
             }
         };
+        let events = RecordEvents {
+            part,
+            are_distinct: self.are_distinct_events,
+            decode: &source_json,
+            json: OnceCell::new(),
+        };
         let options = ExactOptions {
+            events: Some(&events),
             message: self
                 .message_in((name, &schema), part, original.as_ref())
                 .map_err(mismatch)?,
@@ -384,6 +422,13 @@ impl FunctionCodec<'_> {
         // The first message is selected by the index 0.
         let is_other_type = || match schema.local_message_name(&[0]) {
             Some(first) if own.find_message(first).is_some() => true,
+            Some(_)
+                if let Some((own_name, first)) = names[0].zip(schema.message_name(&[0]))
+                    && (own.knows_message(first)
+                        || (self.are_distinct_events)(part, own_name, first)) =>
+            {
+                true
+            }
             first => {
                 let names = own.type_name().zip(schema.type_name());
                 (first.is_some() || names.is_some_and(|it| it.0 != it.1))

@@ -87,6 +87,7 @@ impl Setup {
             function: &self.function,
             source: "in",
             schemas: &|_, _, name| schema(name),
+            are_distinct_events: &|_, _, _| false,
             is_in_subject: &|topic, _, name| {
                 let versions = if topic == "in" {
                     &self.source_versions

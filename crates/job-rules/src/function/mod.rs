@@ -2,12 +2,14 @@
 //!
 //! - [`frames`] defines what a broker and a worker send to each other, in the encoding of [`fields`].
 //! - [`codec`] decodes records for the program, and turns its results into records. Push shares [`decoding`] with it.
+//!   [`events`] tells the encoder of a result which types its source has.
 //! - [`failures`] decides what happens to a record that fails.
 //! - [`batches`] collects the output of one transaction, and [`key_claims`] says when a redriven record is outdated.
 
 pub mod batches;
 pub mod codec;
 mod decoding;
+mod events;
 pub mod failures;
 pub mod fields;
 pub mod frames;

@@ -292,6 +292,16 @@ impl Writer<'_> {
         Ok(TableError::Halted(reason).into())
     }
 
+    /// What the topic says of its doublings, which can be older than the capture. A copy of a topic does not know their time.
+    fn doublings(&self, base: &TablePosition) -> Option<(usize, i64)> {
+        let broker = &self.job.runner.broker;
+        let image = broker.metadata_cache.current();
+        let topic = image.topic_by_id(self.job.topic_id)?;
+        let time_ms = topic.grown_at_ms().or(base.doubled_ms());
+        let first = topic.earlier_counts().first()?;
+        Some((first, time_ms.unwrap_or_else(|| broker.clock.now_ms())))
+    }
+
     /// Returns the newest table.
     async fn capture(
         &self,
@@ -324,6 +334,7 @@ impl Writer<'_> {
                 .now_ms()
                 .max(base.swept_before_ms),
             partitions: self.partitions,
+            doubled: self.doublings(base),
             ..CapturedOffsets::default()
         };
         for (partition, start) in self

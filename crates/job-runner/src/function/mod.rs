@@ -3,11 +3,13 @@
 //! - `task` is the loop of one partition.
 //! - `step` turns fetched records into the output of a transaction, and `commit` writes it.
 //! - `redrive_guard` keeps redriven records from bringing old values back.
-//! - `index_by_field` keeps a function from leaving outdated keys in an indexed topic.
+//! - `index_by_field` keeps a function from leaving outdated keys in an indexed topic, and `event_types` from turning one
+//!   event into another.
 //! - `pool` gives each function a worker in turn, and `worker` talks to one process and replaces it when it ends.
 //! - [`modules`] stores WebAssembly modules in a topic.
 
 mod commit;
+mod event_types;
 mod index_by_field;
 pub mod modules;
 mod pool;

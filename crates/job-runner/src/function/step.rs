@@ -8,7 +8,9 @@ use std::sync::Arc;
 use ottla_broker_state::schemas::is_in_subject;
 use ottla_client::consumer::{ConsumerError, FetchedRecords, FetchedRecordsIter};
 use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
-use ottla_job_rules::function::codec::{CodecError, FunctionCodec, SchemaLookup, SubjectCheck};
+use ottla_job_rules::function::codec::{
+    CodecError, EventCheck, FunctionCodec, SchemaLookup, SubjectCheck,
+};
 use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
 use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, record_bytes, shortened};
 use ottla_job_rules::redriven::as_in_source;
@@ -18,6 +20,8 @@ use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::FunctionDefinition;
 use ottla_protocol::records::{Compression, Record, RecordReaders};
 use ottla_schema::{RecordPart, SchemaName};
+
+use super::event_types::are_distinct_events;
 
 /// A step ends with the record that reaches one of these sizes.
 const INPUT_BYTES: usize = 3 << 20;
@@ -129,12 +133,14 @@ impl StepPlan {
         &'a self,
         schemas: SchemaLookup<'a>,
         is_in_subject: SubjectCheck<'a>,
+        are_distinct_events: EventCheck<'a>,
     ) -> FunctionCodec<'a> {
         FunctionCodec {
             function: &self.function,
             source: &self.routes.source,
             schemas,
             is_in_subject,
+            are_distinct_events,
         }
     }
 
@@ -180,7 +186,7 @@ impl StepPlan {
             rest: fetched.records_with(readers),
         };
         // Only results depend on the subjects of the targets.
-        let (codec, mut bytes) = (self.codec(schemas, &|_, _, _| false), 0);
+        let (codec, mut bytes) = (self.codec(schemas, &|_, _, _| false, &|_, _, _| false), 0);
         let records_max = if self.is_single { 1 } else { RECORDS_MAX };
         for read in input.rest.by_ref() {
             let (record, failure) = match read {
@@ -238,8 +244,12 @@ impl StepPlan {
             known: RefCell::default(),
         };
         let is_in_subject = |target: &str, part, name| versions.has(target, part, name);
+        let are_distinct = |part, one: &str, other: &str| {
+            let (registry, source) = (self.image.registry(), &*self.routes.source);
+            are_distinct_events(registry, schemas, (source, part), [one, other])
+        };
         let (codec, mut outcomes, mut results) = (
-            self.codec(schemas, &is_in_subject),
+            self.codec(schemas, &is_in_subject, &are_distinct),
             outcomes.iter(),
             Vec::new(),
         );

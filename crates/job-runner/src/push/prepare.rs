@@ -106,7 +106,7 @@ impl RequestRules {
         if self.filter.is_empty() {
             return Ok(true);
         }
-        let value = match self.format {
+        let value = match self.format_of(record) {
             PartFormat::Json => DataFormat::Json,
             PartFormat::Schema => DataFormat::Schema,
             PartFormat::Text | PartFormat::Bytes => DataFormat::Auto,
@@ -129,13 +129,22 @@ impl RequestRules {
         })
     }
 
+    /// The first schema of a topic can be younger than its subscription, or have a subject of another name.
+    fn format_of(&self, record: &Record) -> PartFormat {
+        let is_default = self.format == PartFormat::Json && !self.requires_json;
+        if is_default && schema_reference(record, RecordPart::Value).is_some() {
+            PartFormat::Schema
+        } else {
+            self.format
+        }
+    }
+
     /// A subscription that has JSON only as its default also sends other values, but does not call them JSON.
     fn body(&self, schemas: SchemaLookup<'_>, record: &Record) -> Result<WebhookBody, String> {
         let in_format = |format| webhook_body(schemas, &self.source, record, format);
-        let is_lenient = self.format == PartFormat::Json
-            && !self.requires_json
-            && schema_reference(record, RecordPart::Value).is_none();
-        let mut body = in_format(self.format);
+        let format = self.format_of(record);
+        let is_lenient = format == PartFormat::Json && !self.requires_json;
+        let mut body = in_format(format);
         if is_lenient {
             body = body
                 .or_else(|_| in_format(PartFormat::Text))
@@ -216,7 +225,7 @@ mod tests {
         assert!(request(|it| it.requires_json = true, false, "not json").is_err());
         assert!(
             request(|_| {}, false, "\0\0\0\0\x01a")
-                .is_err_and(|it| it.contains("the format schema"))
+                .is_err_and(|it| it.contains("it is not registered"))
         );
     }
 

@@ -4,9 +4,7 @@ use ottla_protocol::extensions::growth::{
     GRACE_TIME, GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME,
     REQUESTED_PARTITIONS, TARGET_RATE, TARGET_WINDOW,
 };
-use ottla_protocol::extensions::partition_counts::{
-    EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS,
-};
+use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, GROWN_AT};
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
 use crate::image::Configs;
@@ -83,11 +81,11 @@ pub(super) const EARLIER: TopicConfigKey = TopicConfigKey {
                     key's records from it. It cannot be removed.",
     ..HELD
 };
-pub(super) const HAS_ADDED: TopicConfigKey = TopicConfigKey {
-    name: HAS_ADDED_PARTITIONS,
-    kind: ConfigType::Boolean,
-    default: Some("false"),
-    documentation: "Whether partitions were added to the topic, which has moved its keys.",
+pub(super) const GROWN: TopicConfigKey = TopicConfigKey {
+    name: GROWN_AT,
+    kind: ConfigType::Long,
+    default: Some("0"),
+    documentation: "When partitions were last added to the topic, which has moved its keys.",
     ..HELD
 };
 

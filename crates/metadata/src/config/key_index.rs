@@ -3,7 +3,7 @@
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use ottla_protocol::extensions::partition_counts::{
-    EARLIER_PARTITION_COUNTS, EarlierCounts, HAS_ADDED_PARTITIONS,
+    EARLIER_PARTITION_COUNTS, EarlierCounts, GROWN_AT,
 };
 
 use super::{
@@ -50,7 +50,13 @@ impl TopicImage {
     }
 
     pub(crate) fn has_added_partitions(&self) -> bool {
-        self.listed_counts().is_some() || is_true(self.configs.get(HAS_ADDED_PARTITIONS))
+        self.listed_counts().is_some() || self.grown_at_ms().is_some()
+    }
+
+    /// When partitions were last added, if that is known.
+    pub fn grown_at_ms(&self) -> Option<i64> {
+        let time_ms = self.configs.get(GROWN_AT)?.trim().parse().ok();
+        time_ms.filter(|it| *it > 0)
     }
 
     pub fn earlier_counts(&self) -> EarlierCounts {
@@ -61,7 +67,7 @@ impl TopicImage {
     /// doubled as often as its number of partitions allows.
     pub(crate) fn listed_counts(&self) -> Option<String> {
         let listed = self.configs.get(EARLIER_PARTITION_COUNTS).cloned();
-        let is_known = self.configs.contains_key(HAS_ADDED_PARTITIONS);
+        let is_known = self.configs.contains_key(GROWN_AT);
         let can_grow = super::uses_growth(&self.configs)
             && !self.has_expected_offsets()
             && !is_compacted(&self.configs);

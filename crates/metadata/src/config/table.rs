@@ -291,7 +291,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     forwarding::DEAD_TO,
     forwarding::DELAY_MAX,
     forwarding::TO,
-    super::growth::HAS_ADDED,
+    super::growth::GROWN,
     forwarding::PRINCIPAL,
     super::key_index::INDEX,
     schema_rules::KEY_VALIDATION,

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::records::Batch;
 
 use super::keys::{ALL_PARTITIONERS, Partitioners, partitioners, visit_keys};
@@ -54,7 +55,11 @@ impl CutSearch {
             if let Some(hashes) =
                 hashes.filter(|it| partitioners(*it, self.parent, self.parents) != 0)
             {
-                possible &= partitioners(hashes, self.parent, 2 * self.parents);
+                let fitting = partitioners(hashes, self.parent, 2 * self.parents);
+                // A job follows a partitioner for each key, and not one for all.
+                if fitting == 0 || !is_job_producer(producer_id) {
+                    possible &= fitting;
+                }
             }
         });
         if possible == 0 {

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use ottla_protocol::extensions::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIONS};
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::KeyIndex;
-use ottla_protocol::extensions::partition_counts::{
-    EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS,
-};
+use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, GROWN_AT};
 use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
@@ -76,7 +74,7 @@ impl AlterGrowth {
                 let hold = |_: &TopicImage, total| {
                     PartitionHold::new(self.parents, total, now_ms, keeps_order)
                 };
-                let (records, outcomes) = add_with_holds(request, image, hold, fits);
+                let (records, outcomes) = add_with_holds(request, image, now_ms, hold, fits);
                 outcomes.into_iter().try_for_each(|it| it.result)?;
                 Ok(records)
             }
@@ -101,7 +99,7 @@ impl CreatePartitions {
         let hold = |topic: &TopicImage, total| {
             PartitionHold::new(topic.partitions.len(), total, now_ms, false)
         };
-        let (records, mut outcomes) = add_with_holds(self, image, hold, fits);
+        let (records, mut outcomes) = add_with_holds(self, image, now_ms, hold, fits);
         outcomes.extend(busy.into_iter().map(|PartitionCountIncrease { name, .. }| {
             let text = format!(
                 "the newest partitions of topic {name} are still held: try again when `ottla topic describe {name}` no longer \
@@ -118,6 +116,7 @@ impl CreatePartitions {
 fn add_with_holds(
     request: CreatePartitions,
     image: &MetadataImage,
+    now_ms: i64,
     hold: impl Fn(&TopicImage, usize) -> PartitionHold,
     fits: impl Fn(&[MetadataRecord]) -> bool,
 ) -> (Vec<MetadataRecord>, Vec<CreatePartitionsOutcome>) {
@@ -130,7 +129,11 @@ fn add_with_holds(
         .filter(|it| it.result.is_ok() && !validate_only)
     {
         let topic = image.topic(&outcome.name);
-        records.extend(topic.and_then(|it| count_record(image, it, &defaults)));
+        records.extend(
+            topic
+                .iter()
+                .flat_map(|it| count_records(image, it, &defaults, now_ms)),
+        );
         let Some(topic) = topic.filter(|it| can_grow(it)) else {
             continue;
         };
@@ -164,32 +167,34 @@ fn add_with_holds(
 
 /// Notes that a topic gets more partitions. Kafka's tools would show the list of its earlier numbers, so that is kept only if jobs
 /// or lookups depend on it.
-fn count_record(
+fn count_records(
     image: &MetadataImage,
     topic: &TopicImage,
     defaults: &CreationDefaults,
-) -> Option<MetadataRecord> {
+    now_ms: i64,
+) -> Vec<MetadataRecord> {
     if image.broker_below(EARLIER_COUNTS_LEVEL).is_some() || is_internal(&topic.name) {
-        return None;
+        return Vec::new();
     }
+    let time = now_ms.max(1).to_string();
+    let mut records = vec![config_record(topic, GROWN_AT, Some(time))];
     let earlier = topic.listed_counts();
     let is_needed = earlier.is_some() || can_grow(topic) || topic.key_index() != KeyIndex::None;
     let is_mirror = MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror);
     // The list would end a compaction that comes from the brokers' default.
     let is_compacted_by_default =
         !is_compacted(&topic.configs) && defaults.configs.resolve(&topic.configs).cleanup.compact;
-    if !is_needed || is_mirror || is_compacted_by_default {
-        let value = Some(true.to_string());
-        return Some(config_record(topic, HAS_ADDED_PARTITIONS, value));
+    if is_needed && !is_mirror && !is_compacted_by_default {
+        let count = topic.partitions.len();
+        let counts = earlier.map_or(count.to_string(), |it| format!("{it},{count}"));
+        records.push(config_record(topic, EARLIER_PARTITION_COUNTS, Some(counts)));
     }
-    let count = topic.partitions.len();
-    let counts = earlier.map_or(count.to_string(), |it| format!("{it},{count}"));
-    Some(config_record(topic, EARLIER_PARTITION_COUNTS, Some(counts)))
+    records
 }
 
 /// Keeps what is known of a topic's earlier partitions. Tools replace all configs with those of a file, which cannot know that.
 fn keep_counts(image: &MetadataImage, topic: Option<&TopicImage>, next: &mut Configs) {
-    for name in [EARLIER_PARTITION_COUNTS, HAS_ADDED_PARTITIONS] {
+    for name in [EARLIER_PARTITION_COUNTS, GROWN_AT] {
         if let Some(value) = topic.and_then(|it| it.configs.get(name)) {
             next.entry(name.to_owned()).or_insert_with(|| value.clone());
         }
@@ -201,8 +206,8 @@ fn keep_counts(image: &MetadataImage, topic: Option<&TopicImage>, next: &mut Con
         next.entry(EARLIER_PARTITION_COUNTS.to_owned())
             .or_insert(counts);
     } else if uses_growth(next) {
-        next.entry(HAS_ADDED_PARTITIONS.to_owned())
-            .or_insert_with(|| false.to_string());
+        next.entry(GROWN_AT.to_owned())
+            .or_insert_with(|| 0.to_string());
     }
 }
 
@@ -333,6 +338,25 @@ mod tests {
     }
 
     #[test]
+    fn a_growing_topic_of_unknown_history_counts_as_doubled() {
+        let mut harness = cluster(1);
+        let spec = TopicSpec {
+            configs: growing("t", &[(PARTITIONS_MAX, "48")]).configs,
+            ..new_topic("t", 12, 1)
+        };
+        create_one(&mut harness, spec).unwrap();
+        let mut image = harness.state().clone();
+        let topic = Arc::clone(image.topic("t").unwrap());
+        assert!(topic.earlier_counts().is_empty());
+        image.apply(&config_record(&topic, GROWN_AT, None));
+        let counts = image.topic("t").unwrap().earlier_counts();
+        assert_eq!(Vec::from_iter(counts.ancestors(11)), [5, 2]);
+        let mut next = Configs::new();
+        settle_growth(&image, "t", &mut next).unwrap();
+        assert_eq!(next[EARLIER_PARTITION_COUNTS], "3,6");
+    }
+
+    #[test]
     fn a_topic_doubles_once_at_a_time_up_to_its_maximum() {
         let mut harness = cluster(1);
         create_one(&mut harness, growing("t", &[(PARTITIONS_MAX, "15")])).unwrap();
@@ -372,7 +396,7 @@ mod tests {
         settle_growth(harness.state(), "t", &mut next).unwrap();
         assert_eq!(
             Vec::from_iter(next.keys()),
-            [EARLIER_PARTITION_COUNTS, HELD_PARTITIONS]
+            [EARLIER_PARTITION_COUNTS, GROWN_AT, HELD_PARTITIONS]
         );
     }
 

@@ -77,6 +77,9 @@ pub struct LookupReport {
     pub is_only_partition: bool,
     #[serde(skip_serializing_if = "EarlierCounts::is_empty")]
     pub earlier_counts: EarlierCounts,
+    /// When the topic last got partitions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grown_at_ms: Option<i64>,
     /// Whether a key can be in another partition than its partitioner would choose now.
     pub may_have_moved_keys: bool,
     /// The new partitions of a doubling that consumers cannot read yet.

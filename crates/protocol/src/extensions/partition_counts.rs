@@ -6,9 +6,9 @@
 
 /// The topic config with the earlier numbers, from the first to the last.
 pub const EARLIER_PARTITION_COUNTS: &str = "ottla.earlier.partition.counts";
-/// The hidden topic config that says whether partitions were ever added. The controller sets it when it adds some, and when a topic
-/// gets a config of growth. Release 0.3.0 did not set it.
-pub const HAS_ADDED_PARTITIONS: &str = "ottla.has.added.partitions";
+/// The hidden topic config with the time at which partitions were last added. It is 0 for a topic that has got a config of growth,
+/// but no partitions. Release 0.3.0 did not set it.
+pub const GROWN_AT: &str = "ottla.grown.at.ms";
 
 /// The earlier numbers of partitions since which the topic has only been multiplied.
 #[derive(Clone, Debug, Default, Eq, PartialEq, serde::Deserialize, serde::Serialize)]
@@ -36,8 +36,13 @@ impl EarlierCounts {
         self.0.is_empty()
     }
 
+    /// The first of the numbers.
+    pub fn first(&self) -> Option<usize> {
+        self.0.last().copied()
+    }
+
     /// The partitions that can have earlier records of the keys in this one. A partition can be named more than once.
-    pub fn ancestors(&self, partition: i32) -> impl Iterator<Item = i32> {
+    pub fn ancestors(&self, partition: i32) -> impl Iterator<Item = i32> + use<'_> {
         let counts = self.0.iter().filter_map(|it| i32::try_from(*it).ok());
         counts
             .map(move |it| partition % it)

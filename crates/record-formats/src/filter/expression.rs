@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
-use ottla_schema::{RecordPart, SchemaType};
+use ottla_schema::{RecordPart, Schema, SchemaType};
 
 use super::instant::instant_of;
 use crate::decode::{Content, DecodedRecord};
@@ -91,6 +91,9 @@ struct PathWalk<'a> {
     is_protobuf: bool,
     /// A path can leave out these names of the types in Avro unions.
     branches: &'a [String],
+    /// It can also name the type of a record that is in no such union.
+    schema: Option<&'a Schema>,
+    path: &'a [PathStep],
     has_found: bool,
 }
 
@@ -182,6 +185,8 @@ impl Condition {
             take,
             is_protobuf: false,
             branches: &[],
+            schema: None,
+            path: &self.steps,
             has_found: false,
         };
         let (record, steps) = (decoded.record, &self.steps[..]);
@@ -191,6 +196,7 @@ impl Condition {
                 let part = decoded.part(part);
                 if let Some(found) = &part.schema {
                     walk.is_protobuf = found.schema.schema_type() == SchemaType::Protobuf;
+                    walk.schema = Some(&found.schema);
                     walk.branches = &found.schema.type_names().branches;
                 }
                 walk.visit(&Scalar::of_content(&part.content), steps)
@@ -272,7 +278,25 @@ impl PathWalk<'_> {
                 children.find(|(name, _)| name.as_ref().is_some_and(|it| self.is_name(it, wanted)))
             }
         };
-        child.is_some_and(|(_, it)| self.visit(&Scalar::of_json(it), rest))
+        match child {
+            Some((_, child)) => self.visit(&Scalar::of_json(child), rest),
+            None => self.names_implied_type(steps) && self.visit(value, rest),
+        }
+    }
+
+    /// Whether the first of the steps that are left names the type of a record whose JSON does not. An earlier version of a
+    /// union has such records.
+    fn names_implied_type(&self, steps: &[PathStep]) -> bool {
+        let (Some(schema), [PathStep::Member(name), ..]) = (self.schema, steps) else {
+            return false;
+        };
+        let taken = self.path[..self.path.len() - steps.len()].iter();
+        let taken = taken.map(|step| match step {
+            PathStep::Member(name) => Some(&**name),
+            PathStep::Item(_) | PathStep::Each => None,
+        });
+        schema.type_names().implied.contains(name)
+            && schema.implies_type(&Vec::from_iter(taken), name)
     }
 
     /// If the value is under the name of its type, and the next step does not use that name, returns the value itself.

@@ -16,9 +16,9 @@ use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::name::shortened;
 use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
-use super::unions::{Branches, only_member};
+use super::unions::{Branches, is_record, only_member};
 use crate::conversion::{check_depth, check_size};
-use crate::exact::{ExactOptions, float_of, without_exponent};
+use crate::exact::{ExactOptions, SourceEvents, float_of, without_exponent};
 use crate::schema::JsonStyle;
 use crate::source_place::{SourcePlace, SourceTextCheck, TextKind, literal, text_as};
 
@@ -46,6 +46,7 @@ pub(super) fn encode(
         source,
         is_source_number: options.is_source_number,
         is_source_text: options.is_source_text,
+        events: options.events,
         ..AvroEncoder::new(types, style, bytes_max, steps)
     };
     // Confluent's serializers write these without a length
@@ -87,6 +88,9 @@ pub(super) struct AvroEncoder<'a> {
     pub(super) source: Option<SourcePlace<'a>>,
     is_source_number: Option<&'a dyn Fn(f64) -> bool>,
     is_source_text: Option<SourceTextCheck<'a>>,
+    pub(super) events: Option<&'a dyn SourceEvents>,
+    /// The next value was under the name of the type that it is to get.
+    pub(super) is_type_named: bool,
     /// Not even a number that a program has computed may be rounded.
     pub(super) keeps_all_numbers: bool,
 }
@@ -109,6 +113,8 @@ impl<'a> AvroEncoder<'a> {
             source: None,
             is_source_number: None,
             is_source_text: None,
+            events: None,
+            is_type_named: false,
             keeps_all_numbers: false,
         }
     }
@@ -120,6 +126,7 @@ impl<'a> AvroEncoder<'a> {
         depth: usize,
     ) -> Result<(), String> {
         self.spend(1 + value.as_str().map_or(0, str::len) / STEPS_PER_BYTE)?;
+        let is_type_named = std::mem::take(&mut self.is_type_named);
         check_depth(depth)?;
         check_size(self.bytes.len(), self.bytes_max)?;
         if self.is_exact() {
@@ -163,9 +170,13 @@ impl<'a> AvroEncoder<'a> {
                     && record.position(name).is_none()
                     && name.rsplit('.').next() == self.types[id].label().rsplit('.').next() =>
             {
+                self.is_type_named = true;
                 self.value(id, inner, depth + 1)?;
             }
             (AvroKind::Record(record), AvroJson::Object(members)) => {
+                if !is_type_named {
+                    self.check_same_event(id)?;
+                }
                 self.record(record, members, depth + 1)?;
             }
             (AvroKind::Array(inner), AvroJson::Array(items)) => {
@@ -178,6 +189,24 @@ impl<'a> AvroEncoder<'a> {
             (kind, _) => return Err(expected(kind.keyword())),
         }
         Ok(())
+    }
+
+    /// A record of the source can be converted to another type, but not to another event of its own topic.
+    fn check_same_event(&self, id: AvroTypeId) -> Result<(), String> {
+        let source = self.avro_source().filter(|_| self.is_exact());
+        let Some((events, place)) = self.events.zip(source) else {
+            return Ok(());
+        };
+        let (own, other) = (&place.types[place.id], &self.types[id]);
+        let is_same = own.name().map(|it| &it.simple) == other.name().map(|it| &it.simple);
+        if !is_record(own) || is_same || !events.are_distinct(&own.label(), &other.label()) {
+            return Ok(());
+        }
+        Err(format!(
+            "the value has type '{}', and must not become '{1}' unless it is under that name, as in {{\"{1}\": {{...}}}}",
+            shortened(&own.label()),
+            shortened(&other.label())
+        ))
     }
 
     /// Defaults are always written as the specification says.

@@ -154,6 +154,10 @@ impl AvroSchema {
             .get_or_init(|| super::unions::type_names(&self.types, self.root))
     }
 
+    pub(crate) fn implies_type(&self, path: &[Option<&str>], name: &str) -> bool {
+        super::unions::implies_type(&self.types, self.root, path, name)
+    }
+
     pub(crate) fn message_type(&self, payload: &[u8]) -> Option<&str> {
         let (ids, index) = match &self.types[self.root].kind {
             AvroKind::Union(ids) => {

@@ -1,6 +1,7 @@
 //! Chooses the branch of a union in the [exact style](JsonStyle::Exact). The first of these rules that applies decides.
 //!
-//! 1. If the source has another schema, the value keeps the type that it has at the same place in that schema.
+//! 1. If the source has another schema, the value keeps the type that it has at the same place in that schema. If a program has
+//!    removed the name of a record's type, it is the type that the source has there.
 //! 2. A value such as `{"shop.Deleted": {…}}` names its type.
 //! 3. The value has the first type that holds it without rounding, or else the first that holds it. An object that several
 //!    records can hold is rejected, unless it has all the fields of only one of them.
@@ -31,6 +32,8 @@ struct SourceValue<'s, 'v> {
     value: &'v AvroJson,
     /// The branches of its union, if the value had a choice between them.
     alternatives: &'s [AvroTypeId],
+    /// A program has removed the name of its type, and the source has records of several of the alternatives.
+    is_uncertain: bool,
 }
 
 /// The types that a value can get. A type that is not a union counts as a union with one branch, which has no index.
@@ -86,6 +89,38 @@ pub(super) fn type_names(types: &AvroTypes, root: AvroTypeId) -> TypeNames {
         branches: Vec::from_iter(branches),
         implied: Vec::from_iter(BTreeSet::from_iter(implied)),
     }
+}
+
+/// See [`Schema::implies_type`](crate::Schema::implies_type).
+pub(super) fn implies_type(
+    types: &AvroTypes,
+    root: AvroTypeId,
+    path: &[Option<&str>],
+    name: &str,
+) -> bool {
+    let branches = |id: AvroTypeId| match &types[id].kind {
+        AvroKind::Union(ids) => {
+            Vec::from_iter(ids.iter().copied().filter(|it| !is_null(&types[*it])))
+        }
+        _ => vec![id],
+    };
+    let mut places = branches(root);
+    for step in path {
+        let inner = |id: AvroTypeId| match &types[id].kind {
+            _ if *step == Some(&types[id].label()) => Some(id),
+            AvroKind::Record(record) => Some(record.fields[record.position((*step)?)?].type_id),
+            AvroKind::Array(inner) | AvroKind::Map(inner) => Some(*inner),
+            _ => None,
+        };
+        let mut next = Vec::new();
+        for id in places.into_iter().filter_map(inner).flat_map(branches) {
+            if !next.contains(&id) {
+                next.push(id);
+            }
+        }
+        places = next;
+    }
+    matches!(places[..], [only] if is_record(&types[only]) && types[only].label() == name)
 }
 
 /// Most unions only add null to a type.
@@ -144,6 +179,7 @@ impl<'a> AvroEncoder<'a> {
                 id,
                 value,
                 alternatives,
+                is_uncertain: false,
             })
         };
         let AvroKind::Union(ids) = &types[id].kind else {
@@ -158,6 +194,21 @@ impl<'a> AvroEncoder<'a> {
             Some(_) if !may_be_named => None,
             _ => branch_of(types, ids, value, &mut self.steps_left),
         };
+        // The fields that a program has left say nothing about the type.
+        if let (Some(events), None, AvroJson::Object(_)) = (self.events, only, value)
+            && !may_be_named
+            && chosen.is_none_or(|it| is_record(&types[ids[it.index]]))
+        {
+            let is_present =
+                |id: &&AvroTypeId| is_record(&types[**id]) && events.has(&types[**id].label());
+            let mut present = ids.iter().filter(is_present);
+            if let Some(first) = present.next() {
+                return Some(SourceValue {
+                    is_uncertain: present.next().is_some(),
+                    ..found(*first, value, ids)?
+                });
+            }
+        }
         let Some(chosen) = chosen else {
             return found(*only?, value, &[]);
         };
@@ -180,14 +231,22 @@ impl<'a> AvroEncoder<'a> {
                 .filter(|it| is_null(it.1) == is_nothing)
                 .map(|it| it.0),
         );
+        let named = only_member(value).filter(|_| branches.is_union);
+        let named =
+            named.and_then(|(name, inner)| Some((all().find(|it| it.1.label() == name)?.0, inner)));
         if let Some(source) = source {
             let own = &source.types[source.id];
             let same = all().find(|it| it.1.label() == own.label());
-            if let Some((index, _)) = same.or_else(|| all().find(|it| has_same_name(it.1, own))) {
+            let same = same.or_else(|| all().find(|it| has_same_name(it.1, own)));
+            if let Some((index, _)) = same.filter(|_| !source.is_uncertain) {
                 let written = self.branch(branches, index, source.value, depth);
                 // A value that is known to have this type must not become another one.
                 if written.is_ok()
                     || !source.alternatives.is_empty()
+                    || is_record(own)
+                        && named.is_none()
+                        && matches!(value, AvroJson::Object(_))
+                        && self.events.is_some()
                     || candidates == [index] && only_member(value).is_none()
                 {
                     return written.map(|()| ChosenBranch {
@@ -203,18 +262,21 @@ impl<'a> AvroEncoder<'a> {
                 let mut others = source.alternatives.iter().map(|it| &source.types[*it]);
                 candidate.name().is_none() || !others.any(|it| has_same_name(it, candidate))
             });
-            if candidates.is_empty() && count > 0 {
+            if candidates.is_empty() && source.is_uncertain {
+                return Err(format!(
+                    "the type of the value is not known: put it under the name of its type, as in {{\"{}\": {{...}}}}",
+                    shortened(&own.label())
+                ));
+            } else if candidates.is_empty() && count > 0 {
                 return Err(format!(
                     "the value has type '{}', which the schema does not allow here",
                     shortened(&own.label())
                 ));
             }
         }
-        let named = only_member(value).filter(|_| branches.is_union);
-        let named =
-            named.and_then(|(name, inner)| Some((all().find(|it| it.1.label() == name)?.0, inner)));
         let mut error = None;
         if let Some((index, inner)) = named {
+            self.is_type_named = true;
             match self.branch(branches, index, inner, depth) {
                 Ok(()) => {
                     return Ok(ChosenBranch {

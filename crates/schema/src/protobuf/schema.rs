@@ -190,6 +190,10 @@ impl ProtobufSchema {
         Some(&message.name[message.package_bytes..])
     }
 
+    pub(crate) fn knows_message(&self, name: &str) -> bool {
+        self.model.messages.iter().any(|it| it.name == name)
+    }
+
     pub(crate) fn message_name(&self, mut payload: &[u8]) -> Option<&str> {
         let message = check::indexed_message(&self.model, &mut payload).ok()?;
         Some(&message.name)

@@ -90,6 +90,9 @@ pub(super) fn message_value(
     decoding: &mut Decoding,
 ) -> Result<DataValue<'static>, String> {
     let descriptor = message.descriptor();
+    if *data_type != DataType::Json && message.unknown_fields().next().is_some() {
+        decoding.fit(Err(Misfit::UnknownField));
+    }
     let mut value_of = |field: FieldDescriptor, data_type| {
         if field.supports_presence() && !message.has_field(&field) {
             return Ok(DataValue::Null);

@@ -132,6 +132,7 @@ pub(super) fn convert(
         source_message: source.message_name(payload),
         is_source_text: Some(&|_, kind| kind.is_none()),
         is_source_number: Some(&|_| true),
+        events: None,
     };
     let encoded = target
         .encode_exact(&options, &json, BYTES_MAX)

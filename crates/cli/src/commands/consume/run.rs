@@ -13,6 +13,7 @@ use super::groups::{backlog, read_in_group, read_in_share_group};
 use super::last::print_last;
 use super::printer::{FilterArgs, PrintArgs, RecordPrinter};
 use super::ranges::{PartitionOffsets, PartitionStarts, RangeReader, ReadLimits, RecordSource};
+use super::stages::parent_stages;
 use super::start::{ConsumeStart, parse_from, parse_offset};
 use crate::commands::schema::cache::SchemaCache;
 use crate::commands::schema::registry::RegistryUrlArg;
@@ -214,10 +215,7 @@ impl ConsumeArgs {
             )
             .await?;
         } else {
-            self.range_reader(&source, &partitions)
-                .await?
-                .print_all(&mut limits, &mut printer)
-                .await?;
+            Box::pin(self.print_ranges(&source, &partitions, &mut limits, &mut printer)).await?;
         }
         printer.finish()?;
         if limits.has_timed_out {
@@ -233,12 +231,57 @@ impl ConsumeArgs {
             || self.last.is_some()
     }
 
+    async fn print_ranges(
+        &self,
+        source: &RecordSource,
+        partitions: &[TopicPartition],
+        limits: &mut ReadLimits,
+        printer: &mut RecordPrinter,
+    ) -> Result<(), CommandError> {
+        let mut starts = self.starts(source, partitions).await?;
+        let has_backlog = self.offset.is_some() || self.from != ConsumeStart::Latest;
+        let stages = if has_backlog {
+            parent_stages(&source.client, partitions).await
+        } else {
+            Vec::new()
+        };
+        let ends = if self.has_end() || !stages.is_empty() {
+            self.ends(source, partitions).await?
+        } else {
+            PartitionOffsets::new()
+        };
+        let has_stages = !stages.is_empty();
+        for stage in stages {
+            let own = PartitionOffsets::from_iter(
+                stage
+                    .into_iter()
+                    .filter_map(|it| Some((it.clone(), *ends.get(&it)?))),
+            );
+            let ranges = source.ranges(&starts, own.clone()).await?;
+            let unread = Vec::from_iter(ranges.remaining().cloned());
+            let reader = RangeReader::new(source, starts.clone(), Some(ranges));
+            reader.print_all(limits, printer).await?;
+            if limits.has_timed_out {
+                return Ok(());
+            }
+            starts.extend(
+                unread
+                    .into_iter()
+                    .map(|it| (it.clone(), StartFrom::Offset(own[&it]))),
+            );
+        }
+        let reader = self
+            .range_reader(source, (starts, ends), has_stages)
+            .await?;
+        reader.print_all(limits, printer).await
+    }
+
     async fn range_reader<'a>(
         &self,
         source: &'a RecordSource,
-        partitions: &[TopicPartition],
+        (starts, ends): (PartitionStarts, PartitionOffsets),
+        has_begun: bool,
     ) -> Result<RangeReader<'a>, CommandError> {
-        let starts = self.starts(source, partitions).await?;
         if !self.has_end() {
             if self.offset.is_none()
                 && self.from == ConsumeStart::Latest
@@ -250,10 +293,9 @@ impl ConsumeArgs {
             }
             return Ok(RangeReader::new(source, starts, None));
         }
-        let ends = source
-            .ranges(&starts, self.ends(source, partitions).await?)
-            .await?;
+        let ends = source.ranges(&starts, ends).await?;
         match (self.offset, &self.from) {
+            _ if has_begun => {}
             (None, ConsumeStart::Latest) => message!(
                 "hint: reading starts at the end, so there is nothing to print; add --from earliest or --last 10"
             ),

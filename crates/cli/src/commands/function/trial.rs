@@ -293,6 +293,7 @@ impl FunctionTrial {
             function: &self.function,
             source,
             schemas: &schemas,
+            are_distinct_events: &|_, _, _| false,
             is_in_subject: &|topic, part, name| targets.is_in_subject(topic, part, name),
         };
         let input = [codec.input(&record).map_err(|it| it.to_string())?];

@@ -88,7 +88,7 @@ impl RecordConverter {
             } = resolved.clone();
             self.previous[at] = Some((format, resolved));
             let may_block = is_large || encoder.schema_id().is_some();
-            let encode = move || encoder.encode(PARTS[at], &data);
+            let encode = move || encoder.encode(PARTS[at], None, &data);
             let bytes = if may_block {
                 call.service().convert(encode).await?
             } else {

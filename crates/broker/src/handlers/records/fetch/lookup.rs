@@ -124,6 +124,7 @@ impl Lookup {
         self.report.partitions = topic.partitions.len();
         self.report.is_only_partition = topic.partitions.len() == 1 || topic.has_expected_offsets();
         self.report.earlier_counts = topic.earlier_counts();
+        self.report.grown_at_ms = topic.grown_at_ms();
         self.report.may_have_moved_keys = topic.may_have_moved_keys();
         if self.request.kind == LookupKind::Status
             && let Some(hold) = PartitionHold::of(&topic.configs)
