@@ -115,9 +115,8 @@ impl PartitionCopy {
         !has_own_records(&self.mark) && self.source_epoch < self.mark.batch_epoch
     }
 
-    /// The end of the log if its records were not copied from the source.
-    pub(crate) fn end_of_own_records(&self) -> Option<Offset> {
-        has_own_records(&self.mark).then_some(self.end)
+    pub(crate) fn end(&self) -> Offset {
+        self.end
     }
 
     pub(crate) fn is_new(&self) -> bool {

@@ -23,7 +23,7 @@ use crate::service::{LinkRunner, POLL_INTERVAL};
 use crate::source::{CLIENT_ID, Source, epoch_ends, last_batches_differ};
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
-const COMPARISONS_AT_ONCE_MAX: usize = 8;
+const COMPARISONS_AT_ONCE_MAX: usize = 32;
 
 struct Follower {
     runner: Arc<LinkRunner>,
@@ -203,11 +203,15 @@ async fn check_all(
         .admin()
         .list_offsets(behind.collect(), IsolationLevel::ReadUncommitted)
         .await;
-    // The epochs cannot tell if each side has been promoted since they last agreed.
-    let own = copies
-        .iter()
-        .filter_map(|it| Some((it.source.clone(), it.end_of_own_records()?)));
-    let comparisons = Vec::from_iter(own.map(|(source, end)| async move {
+    // Equal epochs do not prove an equal history. A source that has returned to an old copy of its disks uses its epochs
+    // again, and so do two sides that have both been promoted since they last agreed.
+    let has_end = |copy: &&PartitionCopy| {
+        ends.get(&copy.source)
+            .is_none_or(|it| it.as_ref().is_ok_and(|it| it.end_offset >= copy.end()))
+    };
+    let plausible = copies.iter().filter(has_end);
+    let plausible = plausible.map(|it| (it.source.clone(), it.end()));
+    let comparisons = Vec::from_iter(plausible.map(|(source, end)| async move {
         let mirror = TopicPartition::new(format!("{prefix}{}", source.topic), source.partition);
         let differ = last_batches_differ([(here, &mirror), (client, &source)], end).await;
         (source, differ)

@@ -13,6 +13,7 @@ use crate::product::common::link_site::{Site, settings, start, start_kind};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{expect_numbers, expect_usage_error, produce_numbers};
 use crate::product::common::tiered_topic::eventually;
+use crate::product::tiering::tiered_safety::copy_directory;
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone("link_options_are_checked", bad_options);
@@ -41,6 +42,10 @@ pub(crate) fn add(suite: &mut Suite) {
         &[Requirement::KafkaTools],
         "link_copies_a_partition_that_begins_at_five_billion",
         high_offsets,
+    );
+    suite.standalone(
+        "link_stops_when_its_source_returns_to_an_old_copy",
+        old_copy,
     );
     suite.standalone("link_needs_permission_to_alter_the_cluster", permissions);
 }
@@ -191,6 +196,40 @@ fn outdated() {
     new.wait_until_caught_up();
     assert!(new.values("t").iter().all(|it| it == "v"));
     assert_eq!(new.values("t.unsent"), ["old"]);
+}
+
+/// The source writes other records with the leader epoch of those that it has lost.
+fn old_copy() {
+    let ((mut source, east), (mut broker, west)) = (start(settings()), start(settings()));
+    let (copy, data) = (
+        tempfile::tempdir().expect("there is room"),
+        source.data_directory(),
+    );
+    produce_numbers(&east.0, "t", 0..50);
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    source.terminate().expect("the broker shuts down");
+    copy_directory(&data, copy.path());
+    source.start_again().expect("the broker starts again");
+    produce_numbers(&east.0, "t", 50..100);
+    west.expect_records_of(&east, "t");
+    broker.kill();
+    source.kill();
+    std::fs::remove_dir_all(&data).expect("it can be removed");
+    copy_directory(copy.path(), &data);
+    source.start_again().expect("the broker starts again");
+    produce_numbers(&east.0, "t", 100..150);
+    produce_numbers(&east.0, "t", 150..200);
+    broker.start_again().expect("the broker starts again");
+    west.wait_for(
+        "link describe dr",
+        "t-0: it has records that the source lacks",
+    );
+    west.expect_error("link switchover dr", "ottla link rejoin");
+    west.run("link rejoin dr --yes");
+    west.run("link switchover dr");
+    west.expect_records_of(&east, "t");
+    expect_numbers(&west.0, "t.unsent", 0..100);
 }
 
 fn first_segment(broker: &BrokerProcess, topic: &str) -> std::path::PathBuf {
