@@ -1,7 +1,15 @@
 //! Nobody gains a permission from what a link copies or sets aside.
 
+use std::collections::BTreeSet;
+
+use ottla_client::membership::{ConsumerMembership, GroupSubscription};
+use ottla_protocol::messages::MetadataRequest;
+use ottla_tests::wait::until;
 use ottla_tests::{Suite, standalone_cases};
 
+use crate::product::common::link_site::Site;
+use crate::product::common::records::RecordAccess;
+use crate::product::common::run::SETTLED_WITHIN;
 use crate::product::common::user_site::UserSite;
 
 pub(crate) fn add(suite: &mut Suite) {
@@ -10,6 +18,7 @@ pub(crate) fn add(suite: &mut Suite) {
         jobs_keep_their_user_through_a_failover,
         a_waiting_topic_gets_no_user_for_a_target_that_is_not_copied,
         a_topic_that_is_set_aside_keeps_its_acls_and_its_retention,
+        a_topic_that_is_set_aside_uses_no_limit_and_matches_no_pattern,
     );
 }
 
@@ -65,4 +74,70 @@ fn a_topic_that_is_set_aside_keeps_its_acls_and_its_retention() {
     west.root
         .run("config describe topic hr.salaries.deleted")
         .expect_text("3600000");
+}
+
+/// The topics against which a consumer matches its pattern.
+fn listed_for_consumers(site: &Site) -> Vec<String> {
+    let access = RecordAccess::at(&site.0);
+    let response = access.runtime.block_on(async {
+        let broker = *access
+            .client
+            .view()
+            .brokers
+            .keys()
+            .next()
+            .expect("there is a broker");
+        let connection = access
+            .client
+            .connection(broker)
+            .await
+            .expect("it is running");
+        let request = MetadataRequest::default().with_topics(None);
+        connection.call(&request).await.expect("it responds")
+    });
+    let names = response.topics.into_iter().filter(|it| !it.is_internal);
+    names.filter_map(|it| Some(it.name?.to_string())).collect()
+}
+
+/// The topics that a member of a consumer group gets for a pattern.
+fn assigned_by_coordinator(site: &Site, pattern: &str) -> Vec<String> {
+    let access = RecordAccess::at(&site.0);
+    let subscription = GroupSubscription::Pattern(pattern.to_owned());
+    let mut member = ConsumerMembership::new(&access.client, "g", subscription, SETTLED_WITHIN);
+    let assigned = until("the member has partitions", SETTLED_WITHIN, || {
+        access
+            .runtime
+            .block_on(member.heartbeat(&access.client))
+            .ok()?;
+        Some(member.accept_assignment()).filter(|it| !it.is_empty())
+    });
+    Vec::from_iter(BTreeSet::from_iter(
+        assigned.iter().map(|it| it.topic.to_string()),
+    ))
+}
+
+fn a_topic_that_is_set_aside_uses_no_limit_and_matches_no_pattern() {
+    let sites = [(); 2].map(|()| UserSite::start(&[]));
+    let [east, west] = sites.each_ref().map(|it| &it.root);
+    east.run("tenant create acme --partitions 10");
+    east.run("topic create acme.t -p 6");
+    east.run("produce acme.t --value old");
+    east.link_to(west, "--acls --primary");
+    west.link_to(east, "--acls");
+    west.expect_records_of(east, "acme.t");
+    east.run("topic delete acme.t --yes");
+    east.run("topic create acme.t -p 6");
+    east.run("produce acme.t --value new");
+    west.run("link switchover dr");
+    west.run("topic create acme.u -p 4");
+    west.expect_error("topic create acme.v -p 1", "limit partitions=10");
+    assert_eq!(listed_for_consumers(west), ["acme.t", "acme.u"]);
+    assert_eq!(
+        assigned_by_coordinator(west, r"acme\..*"),
+        ["acme.t", "acme.u"]
+    );
+    west.run("topic list").expect_text("acme.t.deleted");
+    assert_eq!(west.values("acme.t.deleted"), ["old"]);
+    west.expect_error("produce acme.t.deleted --value free", "set aside");
+    west.expect_error("topic alter acme.t.deleted --partitions 7", "set aside");
 }

@@ -127,7 +127,10 @@ fn matching_topics(
         if broker.clock.monotonic() > deadline {
             return None;
         }
-        if pattern.matches(&topic.name) && visible.contain(AclResource::Topic(&topic.name)) {
+        if pattern.matches(&topic.name)
+            && !topic.is_set_aside()
+            && visible.contain(AclResource::Topic(&topic.name))
+        {
             matched.insert(topic.name.to_string());
         }
     }

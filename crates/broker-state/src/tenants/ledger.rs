@@ -128,7 +128,7 @@ impl UseLedger {
             std::mem::take(&mut self.sizes),
             BTreeMap::<String, u64>::new(),
         );
-        for topic in image.topics() {
+        for topic in image.topics().filter(|it| !it.is_set_aside()) {
             for owner in image.tenants().owners(ResourceType::Topic, &topic.name) {
                 let total = totals.entry(owner.name.to_string()).or_default();
                 for (group, size) in topic

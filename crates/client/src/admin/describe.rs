@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::links::SET_ASIDE_TAG;
 use ottla_protocol::messages::MetadataRequest;
 
 use super::Admin;
@@ -11,12 +12,13 @@ use crate::cluster::{ClusterView, TopicMetadata};
 use crate::error::ClientError;
 
 impl Admin<'_> {
-    /// Lists all topics, sorted by name, from fresh metadata.
+    /// Lists all topics, sorted by name, from fresh metadata. It includes those that a link has set aside.
     pub async fn list_topics(&self) -> Result<Vec<Arc<TopicMetadata>>, ClientError> {
         let build = |version| {
             MetadataRequest::default()
                 .with_topics(None)
                 .with_allow_auto_topic_creation(version < 4)
+                .with_unknown_tagged_field(SET_ASIDE_TAG, bytes::Bytes::new())
         };
         let response = self
             .client

@@ -146,7 +146,7 @@ async fn own_topics(
         .topics()
         .filter(|it| !is_internal(&it.name) && !it.configs.contains_key(MIRROR))
     {
-        if topic.configs.contains_key(SET_ASIDE) {
+        if topic.is_set_aside() {
             aside.push(&*topic.name);
         } else if !is_standby
             || !round.link.selects_topic(&topic.name)

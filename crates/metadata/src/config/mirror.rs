@@ -35,7 +35,7 @@ pub(super) const SOURCE_ID: TopicConfigKey = TopicConfigKey {
 pub(super) const ASIDE: TopicConfigKey = TopicConfigKey {
     name: SET_ASIDE,
     documentation: "The mirror whose records a link has set aside in this topic. The ACLs of that name apply to this \
-                    topic too, and links do not copy it.",
+                    topic too. It is read-only, matches no subscription pattern, and links do not copy it.",
     ..LINK
 };
 pub(super) const RESTORE: TopicConfigKey = TopicConfigKey {

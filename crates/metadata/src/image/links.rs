@@ -79,6 +79,12 @@ impl MetadataImage {
             .filter(move |(_, it)| it.is_mirror && it.link == link)
     }
 
+    /// Whether these are the configs of a mirror on a standby. The primary has already applied the limits of tenants to it.
+    pub(crate) fn follows_primary(&self, configs: &Configs) -> bool {
+        let link = configs.get(MIRROR);
+        link.is_some_and(|it| self.link_note(it.trim(), IS_PAIRED).is_some())
+    }
+
     /// The link because of which a job does not run here: the job writes to a mirror, or its twin reads the mirror's source.
     /// Any other job that was created for a mirror runs.
     pub fn link_holding_job(&self, group: &str) -> Option<&str> {

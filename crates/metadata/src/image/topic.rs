@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
@@ -102,6 +103,12 @@ impl TopicImage {
         self.configs.get("remote.storage.enable").is_some_and(|it| {
             ConfigValue::parse(ConfigType::Boolean, it) == Ok(ConfigValue::Boolean(true))
         })
+    }
+
+    /// Whether it has records that a link has set aside. Such a topic cannot grow, counts toward no limit of a tenant, and
+    /// matches no subscription.
+    pub fn is_set_aside(&self) -> bool {
+        self.configs.contains_key(SET_ASIDE)
     }
 
     /// Whether the topic is tiered or has been. Switching tiering off requires `remote.log.delete.on.disable`.

@@ -106,6 +106,10 @@ fn grow(
     let additional = additional(topic, request.count)?;
     check_may_add_partitions(&topic.name)?;
     check_may_grow(topic)?;
+    if topic.is_set_aside() {
+        let text = "partitions cannot be added to a topic with records that a link has set aside";
+        return Err(MetadataError::new(ErrorCode::InvalidPartitions, text));
+    }
     check_keys_stay(image, topic, topic.partitions.len() + additional)?;
     let first = i32::try_from(topic.partitions.len()).expect("partitions are counted in i32");
     let factor = topic.replication_factor();
@@ -133,7 +137,9 @@ fn grow(
             ..before
         },
     )?;
-    plan.take_from_owners(&topic.name, additional)?;
+    if !image.follows_primary(&topic.configs) {
+        plan.take_from_owners(&topic.name, additional)?;
+    }
     let grows = topic
         .partitions
         .iter()

@@ -5,7 +5,6 @@
 //! other records by that ID.
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::links::SET_ASIDE;
 
 use super::topic_plan::TopicPlan;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
@@ -17,7 +16,7 @@ use crate::record::{MetadataRecord, RemoveTopicRecord};
 pub fn is_set_aside_from(aside: &TopicImage, mirror: &TopicImage) -> bool {
     let first_group = |it: &TopicImage| it.partitions.first().map(|it| it.group_id);
     let source = aside.origin.as_ref().and_then(|it| it.sources.first());
-    aside.configs.contains_key(SET_ASIDE)
+    aside.is_set_aside()
         && source == Some(&mirror.id)
         && first_group(aside) > first_group(mirror)
         && aside.partitions.len() == mirror.partitions.len()

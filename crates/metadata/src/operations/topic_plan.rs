@@ -123,8 +123,10 @@ impl<'a> TopicPlan<'a> {
                 configs: &configs,
             };
             policies.check(None, facts)?;
-            self.partitions
-                .take_from_owners(&topic.name, assignments.len())?;
+            if !self.image.follows_primary(&configs) {
+                self.partitions
+                    .take_from_owners(&topic.name, assignments.len())?;
+            }
         }
         let created = CreatedTopicDescription {
             id,

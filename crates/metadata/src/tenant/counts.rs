@@ -32,12 +32,15 @@ pub fn counts(image: &MetadataImage, limit: TenantLimit) -> BTreeMap<&str, u64> 
         }
     };
     match limit {
-        TenantLimit::Partitions => image.topics().for_each(|it| {
-            add(
-                &mut tenants.owners(ResourceType::Topic, &it.name),
-                it.partitions.len(),
-            )
-        }),
+        TenantLimit::Partitions => image
+            .topics()
+            .filter(|it| !it.is_set_aside())
+            .for_each(|it| {
+                add(
+                    &mut tenants.owners(ResourceType::Topic, &it.name),
+                    it.partitions.len(),
+                )
+            }),
         TenantLimit::Users => image
             .scram_users()
             .for_each(|(user, _)| add(&mut tenants.owners_of_user(user), 1)),

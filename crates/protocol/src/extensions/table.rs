@@ -15,7 +15,7 @@ use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
 use super::lag::LAG_AGE_TAG;
 use super::links::{
-    LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, TOPIC_STATUS_PREFIX,
+    LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, SET_ASIDE_TAG, TOPIC_STATUS_PREFIX,
 };
 use super::lookup::LOOKUP_TAG;
 use super::memory_report::MEMORY_REPORT_TAG;
@@ -68,6 +68,13 @@ const READS_CONFIGS: &[ApiKey] = &[ApiKey::DescribeConfigs, ApiKey::ListConfigRe
 const CHANGES_CONFIGS: &[ApiKey] = &[ApiKey::AlterConfigs, ApiKey::IncrementalAlterConfigs];
 
 pub const EXTENSIONS: &[Extension] = &[
+    Extension {
+        purpose: "The topics that a link has set aside",
+        apis: &[ApiKey::Metadata],
+        direction: Direction::Response,
+        carrier: Carrier::Tag(SET_ASIDE_TAG),
+        permission: "DESCRIBE on each topic",
+    },
     report(
         "The client connections of a broker",
         &[ApiKey::DescribeCluster],

@@ -2,7 +2,7 @@
 //!
 //! | requested topics | result | versions |
 //! |---|---|---|
-//! | null | all topics | 1+ |
+//! | null | all topics, but those that a link has set aside only with [`SET_ASIDE_TAG`] | 1+ |
 //! | none | all topics in version 0, otherwise none | |
 //! | by name | these; missing ones are created if both request and broker allow it | all |
 //! | by id | these; if any topic has an id, names are ignored | 12+ |
@@ -16,6 +16,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_network::server::TopicUse;
+use ottla_protocol::extensions::links::SET_ASIDE_TAG;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -99,6 +100,8 @@ struct MetadataQuery {
     may_create: bool,
     cluster_operations: bool,
     topic_operations: bool,
+    /// Most consumers match their patterns against the list of all topics, so it usually lacks these.
+    lists_set_aside: bool,
 }
 
 enum RequestedTopics {
@@ -118,6 +121,7 @@ impl MetadataQuery {
                 && !call.broker.peers.is_out_of_touch(),
             cluster_operations: request.include_cluster_authorized_operations,
             topic_operations: request.include_topic_authorized_operations,
+            lists_set_aside: request.unknown_tagged_fields.contains_key(&SET_ASIDE_TAG),
         }
     }
 
@@ -206,7 +210,10 @@ fn topics(
 ) -> (Access, Vec<MetadataResponseTopic>) {
     let (access, mut topics): (_, Vec<MetadataResponseTopic>) = match &query.topics {
         RequestedTopics::All => {
-            let (access, topics) = call.authorize_each(image.topics(), |topic| {
+            let listed = image
+                .topics()
+                .filter(|it| query.lists_set_aside || !it.is_set_aside());
+            let (access, topics) = call.authorize_each(listed, |topic| {
                 call.may(Operation::Describe, AclResource::Topic(&topic.name))
             });
             let shown = topics.filter(|(_, allowed)| *allowed);

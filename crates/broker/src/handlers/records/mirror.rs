@@ -1,13 +1,24 @@
-//! Keeps clients from changing a mirror.
+//! Keeps clients from changing a mirror, or the records that a link has set aside.
 
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::partitions::OpenReplica;
+use ottla_metadata::image::TopicImage;
 use ottla_protocol::ErrorCode;
 use ottla_storage::MirrorPhase;
 
 /// # Errors
-/// The partition is a mirror, or is still being promoted.
-pub(super) fn check_writable(replica: &OpenReplica) -> Result<(), PartitionProduceError> {
+/// The partition is a mirror, is still being promoted, or has been set aside.
+pub(super) fn check_writable(
+    topic: &TopicImage,
+    replica: &OpenReplica,
+) -> Result<(), PartitionProduceError> {
+    if topic.is_set_aside() {
+        let message = "the topic is read-only, because it has records that a link has set aside: write to another topic";
+        return Err(PartitionProduceError {
+            message: Some(message.to_owned()),
+            ..ErrorCode::PolicyViolation.into()
+        });
+    }
     let Some(config) = replica.settings.mirror() else {
         return Ok(());
     };

@@ -355,7 +355,7 @@ fn propose(
     }
     let replica = replica(call, topic, data.index)?;
     check_leader(&replica)?;
-    mirror::check_writable(&replica)?;
+    mirror::check_writable(topic, &replica)?;
     let more_replicas = match request_rules.acks {
         ACKS_ALL => check_min_in_sync(call.broker, topic, data.index, &replica)?,
         _ => None,

@@ -54,6 +54,8 @@ pub const OTHER_SCHEMA: &str = "other";
 /// The tagged field of DescribeCluster in which a link reads the schema registry of its source. The request has the version
 /// that the link knows, or `null`. The response has the current version and, if that is another one, the schemas. Both are JSON.
 pub const SCHEMAS_TAG: i32 = 10_001;
+/// The empty tagged field with which a Metadata request for all topics also asks for those with [`SET_ASIDE`].
+pub const SET_ASIDE_TAG: i32 = 10_000;
 
 pub const PRIMARY: &str = "primary";
 pub const STANDBY: &str = "standby";
