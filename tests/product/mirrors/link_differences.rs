@@ -61,6 +61,10 @@ pub(crate) fn add(suite: &mut Suite) {
         partial_promotion,
     );
     suite.standalone("link_lets_a_job_be_defined_in_advance", job_in_advance);
+    suite.standalone(
+        "link_copies_a_topic_with_two_underscores_if_it_is_named",
+        underscores,
+    );
 }
 
 fn pair(primary: &Site, standby: &Site, options: &str) {
@@ -414,4 +418,18 @@ fn job_in_advance() {
     new.run("link promote dr --idle 100ms")
         .expect_error_text("these jobs now run here: double");
     eventually("it continues", || new.values("out") == ["2", "4"]);
+}
+
+fn underscores() {
+    let ((_source, old), (_broker, new)) = (start(settings()), start(settings()));
+    old.run("produce __mine --value 1");
+    old.run("produce __other --value 2");
+    old.run("consume __mine -f earliest -g app -n 1");
+    new.run(&format!(
+        "link create dr --source {} --topic *,__mine",
+        old.0
+    ))
+    .expect_error_text("with their two underscores: __other\n");
+    new.expect_records_of(&old, "__mine");
+    new.expect_error("topic describe __other", "__other");
 }

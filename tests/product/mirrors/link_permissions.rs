@@ -19,6 +19,7 @@ pub(crate) fn add(suite: &mut Suite) {
         a_waiting_topic_gets_no_user_for_a_target_that_is_not_copied,
         a_topic_that_is_set_aside_keeps_its_acls_and_its_retention,
         a_topic_that_is_set_aside_uses_no_limit_and_matches_no_pattern,
+        both_sides_name_a_topic_that_the_link_may_not_read,
     );
 }
 
@@ -140,4 +141,42 @@ fn a_topic_that_is_set_aside_uses_no_limit_and_matches_no_pattern() {
     assert_eq!(west.values("acme.t.deleted"), ["old"]);
     west.expect_error("produce acme.t.deleted --value free", "set aside");
     west.expect_error("topic alter acme.t.deleted --partitions 7", "set aside");
+}
+
+fn both_sides_name_a_topic_that_the_link_may_not_read() {
+    let (primary, standby) = (UserSite::start(&["link"]), UserSite::start(&[]));
+    let (east, west) = (&primary.root, &standby.root);
+    let allow = |rest: &str| east.run(&format!("acl create --allow User:link --operation {rest}"));
+    allow("describe-configs --cluster");
+    allow("describe,describe-configs --group *");
+    allow("read,describe-configs --topic hr");
+    east.run("produce hr --value 1");
+    east.run("produce payments --value 2");
+    east.run("consume payments -f earliest -g billing -n 1");
+    east.link_to(west, "--no-schemas --primary");
+    let settings = UserSite::client_settings("link");
+    let file = primary.broker.file("link.properties", settings.as_bytes());
+    west.link_to(
+        &Site(primary.broker.broker.bootstrap_with("SASL_PLAINTEXT")),
+        &format!("--no-schemas --source-config {}", file.display()),
+    );
+    west.wait_for("link describe dr", "may not list all groups");
+    allow("describe --cluster");
+    east.wait_for("link describe dr", "no mirror of topic payments");
+    for command in ["verify dr", "switchover dr --dry-run", "switchover dr"] {
+        west.expect_error(
+            &format!("link {command} --source {}", east.0),
+            "topic payments is not copied",
+        );
+    }
+    east.run("produce hr --value 3");
+
+    west.run(&format!(
+        "link switchover dr --accept-differences --source {}",
+        east.0
+    ));
+    east.run("link verify dr")
+        .expect_error_text("exist only in this cluster, and are writable: payments");
+    assert_eq!(east.values("payments"), ["2"]);
+    assert_eq!(east.offset_of("billing"), Some(1));
 }

@@ -189,12 +189,21 @@ impl LinkDescription {
 impl Admin<'_> {
     /// The names of all links. A cluster that does not support links fails with UNSUPPORTED_VERSION.
     pub async fn list_links(&self) -> Result<Vec<String>, ClientError> {
-        let build =
-            |_| ListConfigResourcesRequest::default().with_resource_types(vec![LINK_RESOURCE]);
+        self.list_names(LINK_RESOURCE, "the list of links").await
+    }
+
+    /// The names of all topics, including those that this client may not describe.
+    pub async fn list_topic_names(&self) -> Result<Vec<String>, ClientError> {
+        self.list_names(TOPIC_RESOURCE, "the names of all topics")
+            .await
+    }
+
+    async fn list_names(&self, kind: i8, subject: &str) -> Result<Vec<String>, ClientError> {
+        let build = |_| ListConfigResourcesRequest::default().with_resource_types(vec![kind]);
         let attempt = |_| async {
             let response = self.client.send_to_any_node(build).await?;
             check(
-                "the list of links",
+                subject,
                 response.error_code,
                 None,
                 "DESCRIBE_CONFIGS on the cluster",

@@ -3,6 +3,7 @@
 //! - `round`: the order of the work;
 //! - `report`: what a round says of itself;
 //! - `pair`: whether the source is the primary of this cluster, and what the link owns;
+//! - `coverage`: the topics and groups that the link selects, but does not copy;
 //! - `topics` and `topic_configs`: topics, partitions and configs, and what the other side has promoted;
 //! - `set_aside`: mirrors that cannot follow the source any more;
 //! - `schemas`: the schema registry;
@@ -14,6 +15,7 @@
 
 mod commits;
 mod configs;
+mod coverage;
 mod jobs;
 mod offsets;
 mod pair;

@@ -18,8 +18,8 @@ use ottla_protocol::extensions::links::{
 use ottla_protocol::extensions::state::StateKind::{Records, Topics};
 
 use super::round::Round;
-use super::set_aside;
 use super::topic_configs::{ConfigChanges, value_of};
+use super::{coverage, set_aside};
 use crate::error::LinkError;
 use crate::rules::logs::{awaits_comparison, is_promoted_above};
 use crate::rules::ownership::Relation;
@@ -62,8 +62,9 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
             .unwrap_or_default();
     }
     round.doubtful = doubtful_partitions(round, &changes.statuses);
-    let mut topics = source.admin().list_topics().await?;
-    changes.orphans = own_topics(round, &topics).await;
+    let listed = coverage::list_topics(round, source).await?;
+    changes.orphans = own_topics(round, &listed.names).await;
+    let mut topics = listed.visible;
     topics.retain(|it| {
         !it.is_internal && (link.selects_topic(&it.name) || mirrors.contains_key(&*it.name))
     });
@@ -131,14 +132,8 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
 
 /// Names the topics that only this cluster has. Returns those that it has from its time as the primary, which the new primary
 /// has deleted or never got.
-async fn own_topics(
-    round: &mut Round<'_>,
-    in_source: &[Arc<TopicMetadata>],
-) -> Vec<Arc<TopicImage>> {
-    let (image, in_source) = (
-        round.image(),
-        BTreeSet::from_iter(in_source.iter().map(|it| &it.name)),
-    );
+async fn own_topics(round: &mut Round<'_>, in_source: &BTreeSet<String>) -> Vec<Arc<TopicImage>> {
+    let image = round.image();
     let is_standby = round.report.is_source_primary && !round.pairing.leads;
     let (mut aside, mut own, mut left_over, mut owned) =
         (Vec::new(), Vec::new(), Vec::new(), round.owned(Topics));
@@ -150,7 +145,7 @@ async fn own_topics(
             aside.push(&*topic.name);
         } else if !is_standby
             || !round.link.selects_topic(&topic.name)
-            || in_source.contains(&topic.name)
+            || in_source.contains(&*topic.name)
         {
             continue;
         } else if owned.remove(&topic.id.to_string()) {

@@ -211,10 +211,17 @@ impl LinkSettings {
         self.schemas != Some(false)
     }
 
-    /// Names that begin with two underscores are those of internal topics.
+    /// Other systems keep their own state in topics whose names begin with two underscores. Only a pattern that begins so too
+    /// selects one.
     pub fn selects_topic(&self, name: &str) -> bool {
+        let is_named = |it: &String| it.starts_with("__") && fits(it, name);
+        self.fits_topic(name) && (!name.starts_with("__") || self.topics.iter().any(is_named))
+    }
+
+    /// Whether a name fits a pattern of the topics, and none of the excluded ones.
+    pub fn fits_topic(&self, name: &str) -> bool {
         let matches = |patterns: &[String]| patterns.iter().any(|it| fits(it, name));
-        matches(&self.topics) && !matches(&self.excluded_topics) && !name.starts_with("__")
+        matches(&self.topics) && !matches(&self.excluded_topics)
     }
 
     pub fn selects_group(&self, id: &str) -> bool {
@@ -300,16 +307,17 @@ mod tests {
 
     #[test]
     fn patterns_select_neither_internal_nor_excluded_topics() {
-        let link = parse(&[(TOPICS, " *s , pay"), (EXCLUDED_TOPICS, "test.*")]).unwrap();
+        let link = parse(&[(TOPICS, " *s , pay,__mine.*"), (EXCLUDED_TOPICS, "test.*")]).unwrap();
         let selected = [
             "orders",
             "pay",
             "payment",
             "test.orders",
             "__consumer_offsets",
+            "__mine.a",
         ]
         .map(|it| link.selects_topic(it));
-        assert_eq!(selected, [true, true, false, false, false]);
+        assert_eq!(selected, [true, true, false, false, false, true]);
     }
 
     #[test]
