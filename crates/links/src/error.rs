@@ -34,7 +34,9 @@ pub(crate) enum LinkError {
     NoLeader,
     #[error("the source does not report its first offset")]
     NoFirstOffset,
-    #[error("it has records of its own, and the source's topic has not been promoted from them")]
+    #[error(
+        "it has records of its own, and the source's topic has not been promoted from them; if a switchover was interrupted, run it again"
+    )]
     OwnRecords,
     #[error("the source does not know the leader epoch of the last copied record")]
     UnknownEpoch,

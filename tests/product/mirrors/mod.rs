@@ -8,6 +8,7 @@ mod link_faults;
 mod link_permissions;
 mod link_schemas;
 mod link_seams;
+mod link_switchovers;
 mod links;
 
 use ottla_tests::Suite;
@@ -17,6 +18,7 @@ pub(crate) fn suite() -> Suite {
     links::add(&mut suite);
     link_faults::add(&mut suite);
     link_failovers::add(&mut suite);
+    link_switchovers::add(&mut suite);
     link_differences::add(&mut suite);
     link_seams::add(&mut suite);
     link_permissions::add(&mut suite);

@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_protocol::extensions::links::{
     LINK_RESOURCE, LinkReport, LinkSettings, LinkedTopicStatus, MirrorState, MirrorStatus,
-    PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, TOPIC_STATUS_PREFIX,
+    PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, SWITCHOVER_STATUS, SwitchoverStatus,
+    TOPIC_STATUS_PREFIX,
 };
 use ottla_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use ottla_protocol::messages::{
@@ -36,6 +37,8 @@ pub struct LinkDescription {
     pub report: Option<LinkReport>,
     /// Its mirrors and former mirrors, by name.
     pub topics: BTreeMap<String, LinkedTopic>,
+    /// It is as old as the settings and the list of topics. `None` if a broker runs an older release.
+    pub switchover: Option<SwitchoverStatus>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -77,6 +80,15 @@ impl LinkedTopic {
 impl LinkDescription {
     pub fn mirrors(&self) -> impl Iterator<Item = (&String, &LinkedTopic)> {
         self.topics.iter().filter(|it| it.1.is_mirror)
+    }
+
+    /// Whether a switchover has closed the primary and has not ended. The report alone can be a few seconds old.
+    pub fn is_switching_over(&self) -> bool {
+        self.switchover.as_ref().is_some_and(|it| it.part.is_some())
+            && self
+                .report
+                .as_ref()
+                .is_some_and(|it| it.has_unfinished_switchover)
     }
 
     /// The state that needs the most attention.
@@ -164,6 +176,10 @@ impl LinkDescription {
             configs,
             report: None,
             topics: entries.iter().filter_map(topic).collect(),
+            switchover: entries
+                .iter()
+                .find(|it| it.name == SWITCHOVER_STATUS)
+                .and_then(|it| serde_json::from_str(it.value.as_deref()?).ok()),
         })
     }
 

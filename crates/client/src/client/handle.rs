@@ -175,7 +175,7 @@ impl Client {
     }
 
     /// A random number from the client's seeded generator.
-    pub(crate) fn random_u64(&self) -> u64 {
+    pub fn random_u64(&self) -> u64 {
         self.shared.chance.lock().next_u64()
     }
 

@@ -9,8 +9,8 @@ use super::error::OperatorError;
 use super::handle::{LinkHandle, Patience, not_following};
 
 /// A difference counts once this many rounds in a row have reported one, because a single request can fail by chance.
-const ROUNDS_TO_CONFIRM: usize = 3;
-const ROUND_PAUSE: Duration = Duration::from_millis(300);
+pub(super) const ROUNDS_TO_CONFIRM: usize = 3;
+pub(super) const ROUND_PAUSE: Duration = Duration::from_millis(300);
 
 /// Where a group continues that has read further here than in the source.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -47,20 +47,30 @@ fn texts<'a>(differences: impl Iterator<Item = &'a LinkDifference>) -> Vec<Strin
 }
 
 impl LinkHandle {
-    /// All that would stop a promotion now. The link only does what it does every few seconds anyway. Without the permission to
-    /// ask for that, the result is that of the last round.
+    /// The link only does what it does every few seconds anyway. Without the permission to ask for that, the result is the report
+    /// of the last round.
+    pub(super) async fn newest_report(
+        &mut self,
+        patterns: &[String],
+    ) -> Result<LinkReport, OperatorError> {
+        match self.round(RoundKind::Check, patterns).await {
+            Err(OperatorError::Request(error))
+                if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) =>
+            {
+                Ok(self.now.report.clone().unwrap_or_default())
+            }
+            report => report,
+        }
+    }
+
+    /// All that would stop a promotion now.
     pub async fn differences(
         &mut self,
         options: &ChangeOptions,
     ) -> Result<Vec<String>, OperatorError> {
         let (mut report, mut found) = (LinkReport::default(), Vec::new());
         for _ in 0..ROUNDS_TO_CONFIRM {
-            report = match self.round(RoundKind::Check, &options.topics).await {
-                Err(OperatorError::Request(error))
-                    if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) =>
-                {
-                    self.now.report.clone().unwrap_or_default()
-                }
+            report = match self.newest_report(&options.topics).await {
                 Err(paused @ OperatorError::Paused(_)) => return Ok(vec![paused.to_string()]),
                 report => report?,
             };

@@ -31,6 +31,19 @@ pub enum OperatorError {
     )]
     NoLinkBack,
     #[error(
+        "a broker of one of the clusters runs an older release: upgrade both clusters before a switchover"
+    )]
+    OlderRelease,
+    #[error(
+        "another command has taken over the switchover: run `ottla link describe` to see which cluster is the primary"
+    )]
+    TakenOver,
+    /// A switchover has failed, and could be neither completed nor undone.
+    #[error(
+        "{0}; the switchover has not ended, so it may be that neither cluster accepts writes: repeat the command when both respond, or run `ottla link failover` on one of them if the other is lost"
+    )]
+    Unfinished(Box<OperatorError>),
+    #[error(
         "there is nothing to rejoin, because the other cluster has promoted no topic of this one"
     )]
     NothingToRejoin,

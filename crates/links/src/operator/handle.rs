@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
+use ottla_client::{Client, ClientError};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::links::{
-    LinkReport, MirrorState, MirrorStatus, REQUEST, RoundKind, RoundRequest, fits, selects,
+    CLAIM, Claim, LinkReport, MIRROR_CLAIM, MirrorState, MirrorStatus, REQUEST, RoundKind,
+    RoundRequest, fits, selects,
 };
 use tokio::time::{Instant, sleep};
 
@@ -27,7 +29,9 @@ pub struct LinkHandle {
     /// For each step.
     pub(super) timeout: Duration,
     pub(super) notify: Notifier,
-    request_number: u64,
+    pub(super) request_number: u64,
+    /// That of a switchover. Each change carries it, and only a description that has it counts.
+    pub(super) claim: Option<Claim>,
 }
 
 /// Limits the time of one step, and says from time to time what it waits for.
@@ -87,6 +91,7 @@ impl LinkHandle {
             timeout,
             notify,
             request_number,
+            claim: None,
         }
     }
 
@@ -136,23 +141,38 @@ impl LinkHandle {
         validate_only: bool,
     ) -> Result<(), OperatorError> {
         let link = ConfigResource::Link(self.now.name.clone());
-        Ok(self
+        let changes = self.with_claim(CLAIM, changes);
+        match self
             .client
             .admin()
-            .alter_configs(&link, changes, validate_only)
-            .await?)
+            .alter_configs(&link, &changes, validate_only)
+            .await
+        {
+            Err(error) if is_taken_over(&error) => Err(OperatorError::TakenOver),
+            result => Ok(result?),
+        }
     }
 
     pub(super) async fn alter_topics(
         &self,
-        topics: &[(String, Vec<AlterConfigOp>)],
+        topics: impl IntoIterator<Item = (String, Vec<AlterConfigOp>)>,
     ) -> Result<(), OperatorError> {
-        match &self.client.admin().alter_topic_configs(topics).await?[..] {
+        let topics = topics.into_iter();
+        let topics = Vec::from_iter(topics.map(|it| (it.0, self.with_claim(MIRROR_CLAIM, &it.1))));
+        match &self.client.admin().alter_topic_configs(&topics).await?[..] {
             [] => Ok(()),
+            errors if errors.iter().any(is_taken_over) => Err(OperatorError::TakenOver),
             errors => Err(OperatorError::Rejected(
                 errors.iter().map(ToString::to_string).collect(),
             )),
         }
+    }
+
+    fn with_claim(&self, name: &str, changes: &[AlterConfigOp]) -> Vec<AlterConfigOp> {
+        let claim = self
+            .claim
+            .map(|it| AlterConfigOp::new(name, Some(&it.encode())));
+        changes.iter().cloned().chain(claim).collect()
     }
 
     /// Reads the link until `obstacle` returns nothing, and shows what it returns meanwhile.
@@ -164,7 +184,15 @@ impl LinkHandle {
         loop {
             let read_at = Instant::now();
             // A broker may not know a new link yet.
-            let why = match self.client.admin().describe_link(&self.now.name).await? {
+            let link = self.client.admin().describe_link(&self.now.name).await?;
+            let stored = link
+                .as_ref()
+                .and_then(|it| Some(it.switchover.as_ref()?.claim));
+            let why = match link {
+                Some(_) if self.claim.is_some() && stored > self.claim => {
+                    return Err(OperatorError::TakenOver);
+                }
+                Some(_) if stored < self.claim => Some("a broker has old metadata".to_owned()),
                 Some(link) => {
                     self.now = link;
                     obstacle(&self.now)?
@@ -240,6 +268,10 @@ impl LinkHandle {
             ));
         }
     }
+}
+
+fn is_taken_over(error: &ClientError) -> bool {
+    error.code() == Some(ErrorCode::InvalidUpdateVersion)
 }
 
 pub(super) fn partitions<'a>(

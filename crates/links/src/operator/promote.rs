@@ -19,6 +19,9 @@ use super::agreement::ChangeOptions;
 use super::error::OperatorError;
 use super::handle::{CHECK_INTERVAL, LinkHandle, Patience, not_following, partitions};
 
+/// The speed of copying is measured for this long. A link that keeps up has a shorter lag.
+const SAMPLE_TIME: Duration = Duration::from_secs(1);
+
 /// The names of the jobs that read the promoted topics.
 #[derive(Debug, Default)]
 pub struct JobsAfterPromotion {
@@ -29,7 +32,7 @@ pub struct JobsAfterPromotion {
 }
 
 /// For a lag that has changed from `before` to `now` in this time.
-pub fn describe_time_left((before, now): (u64, u64), elapsed: Duration) -> String {
+pub(super) fn describe_time_left((before, now): (u64, u64), elapsed: Duration) -> String {
     match before.saturating_sub(now) {
         0 => "unknown, because the lag is not shrinking".to_owned(),
         copied => format!(
@@ -46,6 +49,22 @@ fn source_ends(link: &LinkDescription, mirrors: &[String]) -> Vec<Option<Offset>
 }
 
 impl LinkHandle {
+    /// Whether the lag is more than that of a link that keeps up.
+    pub fn is_behind(&self) -> bool {
+        self.now.lag_ms() > Some(SAMPLE_TIME.as_millis() as i64)
+    }
+
+    /// Measures how long the mirrors need to catch up. It is `None` if they are not behind, or their lag is unknown.
+    pub async fn time_left(&mut self) -> Result<Option<String>, OperatorError> {
+        let (Some(before @ 1..), began) = (self.now.lag(), Instant::now()) else {
+            return Ok(None);
+        };
+        tokio::time::sleep(SAMPLE_TIME).await;
+        self.wait(|_| Ok(None)).await?;
+        let lag = self.now.lag().filter(|_| self.is_behind());
+        Ok(lag.map(|it| describe_time_left((before, it), began.elapsed())))
+    }
+
     /// Waits until the source has had no new records for `idle` and the clusters agree. Returns the promoted topics.
     pub async fn promote(
         &mut self,
@@ -206,15 +225,30 @@ impl LinkHandle {
     }
 
     /// Clients are let in last, because they would take the old leader epochs for a truncation.
-    pub(super) async fn make_writable(
+    async fn make_writable(
         &mut self,
         mirrors: &[String],
         options: &ChangeOptions,
     ) -> Result<(), OperatorError> {
-        let changes = mirrors
-            .iter()
-            .map(|it| (it.clone(), vec![AlterConfigOp::new(MIRROR, None)]));
-        self.alter_topics(&Vec::from_iter(changes)).await?;
+        self.order_promotion(mirrors).await?;
+        self.wait_until_promoted(mirrors).await?;
+        if options.topics.is_empty() {
+            self.alter(&[AlterConfigOp::new(ROLE, Some(PRIMARY))], false)
+                .await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn order_promotion(&self, mirrors: &[String]) -> Result<(), OperatorError> {
+        let change = |it: &String| (it.clone(), vec![AlterConfigOp::new(MIRROR, None)]);
+        self.alter_topics(mirrors.iter().map(change)).await
+    }
+
+    /// It also waits for the promotions that an earlier command has ordered.
+    pub(super) async fn wait_until_promoted(
+        &mut self,
+        mirrors: &[String],
+    ) -> Result<(), OperatorError> {
         self.wait(|link| {
             let is_pending = |(name, it): &(&String, &LinkedTopic)| {
                 (!it.is_mirror || mirrors.contains(name)) && it.state() != MirrorState::Promoted
@@ -225,11 +259,6 @@ impl LinkHandle {
                 .find(is_pending)
                 .map(|it| format!("topic {} is being promoted", it.0)))
         })
-        .await?;
-        if options.topics.is_empty() {
-            self.alter(&[AlterConfigOp::new(ROLE, Some(PRIMARY))], false)
-                .await?;
-        }
-        Ok(())
+        .await
     }
 }

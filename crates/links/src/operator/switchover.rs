@@ -1,38 +1,45 @@
 //! Swaps the roles of two clusters without losing a record.
 //!
-//! The source's topics become mirrors first, which also makes its jobs stand by. Both sides are read-only until all records and
-//! offsets are here.
+//! 1. The command claims both links, and [ends](super::ending) a switchover that an earlier one has left unfinished.
+//! 2. It waits until the standby is [ready](super::readiness).
+//! 3. It makes mirrors of the primary's topics, which also makes its jobs stand by. Both sides are read-only until all records
+//!    and offsets are here.
+//! 4. It stores in the standby's link that the promotion begins. A failure before that undoes the switchover.
+//! 5. It promotes the mirrors.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_client::Client;
-use ottla_client::admin::{AlterConfigOp, LinkDescription, LinkedTopic};
+use ottla_client::admin::AlterConfigOp;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState};
 use ottla_protocol::extensions::links::{
-    MIRROR, MIRROR_SOURCE_ID, PAUSED, ROLE, RoundKind, selects,
+    MIRROR, MIRROR_SOURCE_ID, PART, PAUSED, ROLE, SwitchoverPart, SwitchoverStep, selects,
 };
 use tokio::time::Instant;
 
 use super::agreement::ChangeOptions;
+use super::ending::{Ending, complete};
 use super::error::OperatorError;
 use super::handle::{
     CHECK_INTERVAL, LinkHandle, Patience, names_of_links, not_following, partitions,
 };
 
-/// A switchover begins when no mirror is further behind than this.
-const LAG_MS_MAX: i64 = 5000;
-const LAG_MAX: u64 = 10_000;
 /// How long a switchover that accepts differences waits for the jobs of the source to stand by.
 const JOB_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The link of the standby, and the source's link back to it.
 pub struct Switchover {
     pub link: LinkHandle,
-    back: LinkHandle,
-    options: ChangeOptions,
-    has_closed_source: bool,
+    pub(super) back: LinkHandle,
+    pub(super) options: ChangeOptions,
+}
+
+pub struct SwitchedOver {
+    pub topics: Vec<String>,
+    /// For how long neither cluster has accepted writes.
+    pub pause: Duration,
 }
 
 impl Switchover {
@@ -54,145 +61,103 @@ impl Switchover {
             )
             .await?;
             if back.now.settings.cluster_id == own_id && back.now.settings.prefix.is_empty() {
+                if link.now.switchover.is_none() || back.now.switchover.is_none() {
+                    return Err(OperatorError::OlderRelease);
+                }
                 return Ok(Switchover {
                     link,
                     back,
                     options,
-                    has_closed_source: false,
                 });
             }
         }
         Err(OperatorError::NoLinkBack)
     }
 
-    /// Whether this run has begun to make the source read-only.
-    pub fn has_closed_source(&self) -> bool {
-        self.has_closed_source
+    /// Returns `None` if this cluster is already the primary, or has become it by the end of an earlier switchover.
+    pub async fn run(&mut self) -> Result<Option<SwitchedOver>, OperatorError> {
+        self.claim().await?;
+        self.end_unfinished().await?;
+        let patterns = &self.options.topics;
+        let is_promoted = match patterns[..] {
+            [] => self.link.now.settings.is_primary,
+            _ => self.link.now.topics.keys().any(|it| selects(patterns, it)),
+        };
+        if is_promoted && self.link.current_mirrors(patterns).is_empty() {
+            return Ok(None);
+        }
+        self.link.mirrors(patterns)?;
+        self.wait_until_ready().await?;
+        let (began, mut topics) = (
+            Instant::now(),
+            self.link.current_mirrors(&self.options.topics),
+        );
+        match Box::pin(self.swap(&mut topics)).await {
+            Ok(()) => {}
+            Err(OperatorError::TakenOver) => return Err(OperatorError::TakenOver),
+            Err(error) => match Box::pin(self.recover()).await {
+                Ok(Some(Ending::Completed)) => {}
+                Ok(Some(Ending::Undone) | None) => return Err(error),
+                Err(later) => {
+                    (self.link.notify)(&format!("warning: {error}"));
+                    return Err(later);
+                }
+            },
+        }
+        let pause = began.elapsed();
+        self.back.take_over().await;
+        Ok(Some(SwitchedOver { topics, pause }))
     }
 
-    /// All that would stop the switchover now.
-    pub async fn differences(&mut self) -> Result<Vec<String>, OperatorError> {
-        let mut found = self.link.differences(&self.options).await?;
-        found.extend(self.differences_of_links());
-        found.extend(self.divided_jobs().await?);
-        Ok(found)
-    }
-
-    /// Returns the topics, and for how long neither cluster has accepted writes.
-    pub async fn run(&mut self) -> Result<(Vec<String>, Duration), OperatorError> {
-        let options = self.options.clone();
-        let mut mirrors = self.link.mirrors(&options.topics)?;
-        let was_promoted =
-            |(name, it): (&String, &LinkedTopic)| !it.is_mirror && selects(&options.topics, name);
-        // An earlier run got as far as the promotion.
-        if mirrors.is_empty() && self.link.now.topics.iter().any(was_promoted) {
-            self.link.make_writable(&mirrors, &options).await?;
-            return Ok((mirrors, Duration::ZERO));
-        }
-        self.link.agree(&options, false).await?;
-        let differences = [self.differences_of_links(), self.divided_jobs().await?].concat();
-        if !differences.is_empty() && !options.accepts_differences {
-            return Err(OperatorError::Differences(differences));
-        }
-        mirrors = self.link.current_mirrors(&options.topics);
-        let is_far_behind = |link: &LinkDescription| {
-            partitions(link, &mirrors)
-                .any(|it| it.2.lag_ms > Some(LAG_MS_MAX) && it.2.lag() > Some(LAG_MAX))
+    /// `mirrors` also gets those that are created meanwhile.
+    async fn swap(&mut self, mirrors: &mut Vec<String>) -> Result<(), OperatorError> {
+        let (id, patterns) = (
+            self.link.claim.unwrap_or_default(),
+            self.options.topics.clone(),
+        );
+        let part = |step| {
+            let part = SwitchoverPart {
+                id,
+                step,
+                topics: patterns.clone(),
+            };
+            AlterConfigOp::new(PART, Some(&part.encode()))
         };
         self.link
-            .wait(|link| {
-                Ok(not_following(link, &mirrors)?.or_else(|| {
-                    is_far_behind(link).then(|| "the mirrors are catching up".to_owned())
-                }))
-            })
+            .alter(&[part(SwitchoverStep::Waiting)], false)
             .await?;
-        let began = Instant::now();
+        let mut closing = vec![part(SwitchoverStep::Closing)];
+        if patterns.is_empty() {
+            closing.extend([ROLE, PAUSED].map(|it| AlterConfigOp::new(it, None)));
+        }
+        self.back.alter(&closing, false).await?;
         // The source can get a new topic until it is closed.
         let report = loop {
-            self.close_source(&mirrors).await?;
-            let ends =
-                Vec::from_iter(partitions(&self.back.now, &mirrors).map(|it| it.2.end_offset));
-            self.link
-                .wait(|link| {
-                    let here = partitions(link, &mirrors).map(|it| it.2.end_offset);
-                    Ok(not_following(link, &mirrors)?.or_else(|| {
-                        here.ne(ends.iter().copied())
-                            .then(|| "the last records are being copied".to_owned())
-                    }))
-                })
-                .await?;
-            let report = self.link.agree(&options, true).await?;
-            if std::mem::replace(&mut mirrors, self.link.current_mirrors(&options.topics))
-                == mirrors
-            {
+            self.close_source(mirrors).await?;
+            self.wait_for_last_records(mirrors).await?;
+            let report = self.link.agree(&self.options, true).await?;
+            if std::mem::replace(mirrors, self.link.current_mirrors(&patterns)) == *mirrors {
                 break report;
             }
         };
         self.link.warn_of(&report, &[]);
-        self.link.make_writable(&mirrors, &options).await?;
-        let pause = began.elapsed();
-        // Until the other link has taken over, it could not tell a deleted schema from one that was never sent.
-        if !self.back.now.settings.is_paused
-            && let Err(error) = self.back.round(RoundKind::Check, &[]).await
-        {
-            (self.link.notify)(&format!(
-                "warning: the link of the former primary has not responded: {error}"
-            ));
-        }
-        Ok((mirrors, pause))
+        self.link
+            .alter(&[part(SwitchoverStep::Promoting)], false)
+            .await?;
+        complete(&mut self.link, mirrors, &patterns).await
     }
 
-    /// A job runs only where all of its topics are writable.
-    async fn divided_jobs(&self) -> Result<Vec<String>, OperatorError> {
-        let mut found = Vec::new();
-        if self.options.topics.is_empty() {
-            return Ok(found);
-        }
-        let (all, chosen) = (
-            self.link.current_mirrors(&[]),
-            self.link.current_mirrors(&self.options.topics),
-        );
-        for job in self.link.client.admin().jobs().await? {
-            let topics = job.written_topics().chain([&*job.topic]).map(str::to_owned);
-            let (moved, left): (Vec<_>, Vec<_>) = topics
-                .filter(|it| all.contains(it))
-                .partition(|it| chosen.contains(it));
-            if !moved.is_empty() && !left.is_empty() {
-                found.push(format!(
-                    "job {} would run in neither cluster: add its other topics to --topic: {}",
-                    job.name,
-                    left.join(",")
-                ));
-            }
-        }
-        Ok(found)
-    }
-
-    /// What the other link does not copy would be outdated at the next switchover.
-    fn differences_of_links(&self) -> Vec<String> {
-        let (own, back, name) = (
-            &self.link.now.settings,
-            &self.back.now.settings,
-            &self.back.now.name,
-        );
-        let options = [
-            ("--acls", own.copies_acls && !back.copies_acls),
-            ("--quotas", own.copies_quotas && !back.copies_quotas),
-            ("--schemas", own.copies_schemas() && !back.copies_schemas()),
-            ("--group", !own.groups.is_empty() && back.groups.is_empty()),
-        ];
-        let missing = options.into_iter().filter(|it| it.1);
-        let mut found = Vec::from_iter(missing.map(|(option, _)| format!("the source's link {name} lacks {option}, so it would copy less than this one: add that with `ottla link alter` in the source")));
-        let report = self
-            .link
-            .now
-            .report
-            .as_ref()
-            .filter(|it| it.source_error.is_none());
-        if report.is_some_and(|it| it.is_paired == Some(false)) {
-            found.push("this link does not know that its source is the primary: give it DESCRIBE_CONFIGS on the source cluster, and create the source's link with --primary".to_owned());
-        }
-        found
+    async fn wait_for_last_records(&mut self, mirrors: &[String]) -> Result<(), OperatorError> {
+        let ends = Vec::from_iter(partitions(&self.back.now, mirrors).map(|it| it.2.end_offset));
+        self.link
+            .wait(|link| {
+                let here = partitions(link, mirrors).map(|it| it.2.end_offset);
+                Ok(not_following(link, mirrors)?.or_else(|| {
+                    here.ne(ends.iter().copied())
+                        .then(|| "the last records are being copied".to_owned())
+                }))
+            })
+            .await
     }
 
     /// Returns when the source's topics can no longer change.
@@ -211,16 +176,7 @@ impl Switchover {
                     .into(),
             )
         });
-        self.has_closed_source = true;
-        if self.options.topics.is_empty() {
-            self.back
-                .alter(
-                    &[ROLE, PAUSED].map(|it| AlterConfigOp::new(it, None)),
-                    false,
-                )
-                .await?;
-        }
-        self.back.alter_topics(&Vec::from_iter(conversions)).await?;
+        self.back.alter_topics(conversions).await?;
         self.wait_for_jobs(mirrors).await?;
         self.back.end_transactions(mirrors).await?;
         self.back

@@ -31,9 +31,15 @@ pub(crate) fn next_step(config: &MirrorConfig, log: LogFacts) -> Option<PhaseSte
         if mark.generation > 1 && !is_promoted_above(newest, log.term) {
             newest.0 = newest.0.saturating_add(EPOCH_JUMP);
         }
+        // A reopened log keeps its epoch. A failover of a standby that has not seen a higher one would not get above it.
+        let is_reopened = config.is_reopened && mark.generation == config.generation;
         PhaseStep::Mark(MirrorMark {
             phase: MirrorPhase::Promoting,
-            leader_epoch: LeaderEpoch(newest.0.saturating_add(EPOCH_JUMP)),
+            leader_epoch: if is_reopened {
+                log.term
+            } else {
+                LeaderEpoch(newest.0.saturating_add(EPOCH_JUMP))
+            },
             ..mark
         })
     };
@@ -219,6 +225,7 @@ mod tests {
             link: String::new(),
             generation,
             is_mirror,
+            is_reopened: false,
             source_id: None,
         };
         next_step(

@@ -172,6 +172,7 @@ mod tests {
             link: "dr".to_owned(),
             generation: 1,
             is_mirror,
+            is_reopened: false,
             source_id: Some(id(source)),
         }
     }

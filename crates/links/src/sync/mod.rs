@@ -28,4 +28,5 @@ mod tenants;
 mod topic_configs;
 mod topics;
 
+pub(crate) use offsets::ends;
 pub(crate) use round::synchronize;

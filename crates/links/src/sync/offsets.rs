@@ -33,7 +33,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(5);
 const BLOCKED_AFTER: Duration = Duration::from_secs(30);
 
 /// It lacks the partitions whose leaders have not responded.
-pub(super) type Ends = BTreeMap<TopicPartition, Offset>;
+pub(crate) type Ends = BTreeMap<TopicPartition, Offset>;
 
 #[derive(Default)]
 pub(super) struct OffsetCopier {
@@ -488,7 +488,7 @@ fn for_this_cluster(
     }
 }
 
-pub(super) async fn ends(
+pub(crate) async fn ends(
     client: &Client,
     partitions: &[TopicPartition],
     isolation: IsolationLevel,

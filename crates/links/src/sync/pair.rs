@@ -93,6 +93,10 @@ impl Round<'_> {
         let is_source_primary = twin.as_ref().is_some_and(|it| it.settings.is_primary);
         (self.report.is_paired, self.report.is_source_primary) =
             (Some(twin.is_some()), is_source_primary);
+        let own = image.switchover_status(self.name).unwrap_or_default();
+        let other = twin.as_ref().and_then(|it| it.switchover.as_ref());
+        self.report.has_unfinished_switchover =
+            other.is_some_and(|it| own.unfinished(it).is_some());
         self.set_note(IS_PAIRED, twin.is_some()).await?;
         let leads = self.link.is_primary || (was_primary && twin.is_some() && !is_source_primary);
         self.pairing = Pairing {
@@ -112,6 +116,8 @@ impl Round<'_> {
         let Some(twin) = self.pairing.twin.as_ref().map(|it| &it.settings) else {
             return self.set_note(WAS_PRIMARY, false).await;
         };
+        let status = image.switchover_status(self.name).unwrap_or_default();
+        let has_switched_over = status.closing().is_some_and(|it| it.topics.is_empty());
         for kind in StateKind::ALL {
             let mut names = match kind {
                 StateKind::Acls if twin.copies_acls => {
@@ -135,6 +141,8 @@ impl Round<'_> {
                 }
                 // The other cluster may never have had them, so only those that both had were noted.
                 StateKind::Jobs | StateKind::JobSecrets | StateKind::Users => continue,
+                // A switchover has made mirrors of all topics that the new primary has had, so it has deleted none of the others.
+                StateKind::Topics if has_switched_over => continue,
                 StateKind::Topics => {
                     let is_copied =
                         |name: &str| twin.selects_topic(name) && self.link.selects_topic(name);

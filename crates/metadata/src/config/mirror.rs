@@ -9,6 +9,8 @@ use crate::image::Configs;
 
 /// The generation of a mirror, and its last link. The controller sets it, and never removes it.
 pub const MIRROR_HISTORY: &str = "ottla.mirror.history";
+/// It follows the link in [`MIRROR_HISTORY`] if the generation has ended because a switchover was undone.
+pub(crate) const REOPENED: &str = " reopened";
 
 pub(super) const LINK: TopicConfigKey = TopicConfigKey {
     name: MIRROR,
@@ -55,6 +57,8 @@ pub struct MirrorConfig {
     pub generation: i32,
     /// It is false once the promotion has been ordered.
     pub is_mirror: bool,
+    /// It was a mirror only for a switchover that has been undone, so no other cluster has written to it.
+    pub is_reopened: bool,
     /// It is `None` if the source has no topic IDs.
     pub source_id: Option<TopicId>,
 }
@@ -67,7 +71,8 @@ impl MirrorConfig {
     pub(super) fn read<'a>(text: impl Fn(&'static str) -> &'a str) -> Option<MirrorConfig> {
         let (generation, link) = text(MIRROR_HISTORY).split_once(' ')?;
         Some(MirrorConfig {
-            link: link.to_owned(),
+            link: link.strip_suffix(REOPENED).unwrap_or(link).to_owned(),
+            is_reopened: link.ends_with(REOPENED),
             generation: generation.parse().ok()?,
             is_mirror: !text(MIRROR).is_empty(),
             source_id: text(MIRROR_SOURCE_ID)

@@ -46,6 +46,7 @@ pub use job_table::BROKER_JOB_CONFIGS;
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
 pub use key_index::defaults_for;
 pub(crate) use key_index::is_compacted;
+pub(crate) use mirror::REOPENED;
 pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;
 pub use resolved::{

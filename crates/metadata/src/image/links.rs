@@ -7,11 +7,13 @@ use ottla_protocol::extensions::job_definition::{job_source, job_targets};
 use ottla_protocol::extensions::jobs::forwarded_topic;
 use ottla_protocol::extensions::links::{
     IS_PAIRED, LinkSettings, MADE_JOB_PREFIX, MADE_SUBJECT_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE,
-    SAME_SCHEMA, STANDBY_LISTENERS, UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY, schema_id_note,
+    SAME_SCHEMA, STANDBY_LISTENERS, SwitchoverStatus, UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY,
+    schema_id_note,
 };
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::config::{MirrorConfig, forwarding_targets};
+use crate::record::SWITCHOVER_LEVEL;
 use crate::registry::{SchemaKey, SubjectName};
 
 impl ConfigResourceId {
@@ -45,6 +47,14 @@ impl MetadataImage {
 
     pub fn link(&self, name: &str) -> Option<LinkSettings> {
         LinkSettings::parse(self.configs.get(&ConfigResourceId::link(name))?).ok()
+    }
+
+    /// It is `None` if there is no such link, or a broker runs a release without claims.
+    pub fn switchover_status(&self, link: &str) -> Option<SwitchoverStatus> {
+        let configs = self.config(&ConfigResourceId::link(link))?;
+        self.broker_below(SWITCHOVER_LEVEL)
+            .is_none()
+            .then(|| SwitchoverStatus::of(configs))
     }
 
     /// The listeners that refuse connections now, in any letter case.

@@ -22,6 +22,7 @@ use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror, skip_schema_ids};
 use super::partition_plan::too_large;
+use super::switchover::{leave_switchover, settle_link_claim, settle_mirror_claim};
 use super::tenants::TenantPlan;
 use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
@@ -135,12 +136,14 @@ impl AlterConfigs {
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         let current = image.config(resource).cloned().unwrap_or_default();
         let mut next = change.applied_to(&current, resource.kind)?;
+        let mut has_claim = false;
         match resource.kind {
             ResourceType::Topic => {
                 if let ConfigAlteration::Replace(_) = change {
                     keep_mirror(&current, &mut next);
                 }
                 settle_mirror(image, &resource.name, &current, &mut next)?;
+                has_claim = settle_mirror_claim(image, &current, &mut next)?;
                 settle_growth(image, &resource.name, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
                 check_fixed_configs(&resource.name, &current, &next)?;
@@ -172,6 +175,7 @@ impl AlterConfigs {
             ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
             ResourceType::Tenant => plan.tenants.settle(&resource.name, &mut next)?,
             ResourceType::Link => {
+                settle_link_claim(image, &resource.name, change, (&current, &mut next))?;
                 settle_link(image, &resource.name, change, (&current, &mut next))?
             }
         }
@@ -184,9 +188,10 @@ impl AlterConfigs {
         if resource.kind == ResourceType::Topic
             && let (Some(link), None) = (current.get(MIRROR), next.get(MIRROR))
             && plan.promoting_links.insert(link.clone())
-            && let Some(link) = image.link(link.trim())
+            && let Some(settings) = image.link(link.trim())
         {
-            records.extend(skip_schema_ids(image, image.registry(), &link));
+            records.extend(skip_schema_ids(image, image.registry(), &settings));
+            records.extend(leave_switchover(image, link.trim()).filter(|_| !has_claim));
         }
         if resource.kind == ResourceType::Link && !next.is_empty() {
             records.extend(move_producer_ids(image));

@@ -30,6 +30,7 @@ mod rejoin;
 mod replicas;
 mod scram_users;
 mod snapshots;
+mod switchover;
 mod tenants;
 mod tiering;
 mod topic_plan;

@@ -3,9 +3,9 @@
 //! A program stops when it reads a record that it does not know. So each broker registers the newest level that it reads, and
 //! nothing writes a record of a level that some registered broker does not read.
 //!
-//! Level 11 adds partitions that have a replica and a witness on one broker while they move, and the topic config
-//! `ottla.earlier.partition.counts`. All other records have level 10 or lower. A stored registration can name a lower level, but its broker can only come
-//! back with a program that reads level 10.
+//! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic config
+//! `ottla.earlier.partition.counts`, and the claims of switchovers. All other records have level 10 or lower. A stored registration
+//! can name a lower level, but its broker can only come back with a program that reads level 10.
 
 /// The newest record level that this program reads.
 pub const RECORD_LEVEL: i16 = 11;
@@ -15,3 +15,6 @@ pub const RECORD_LEVEL_MIN: i16 = 10;
 
 /// An older controller would reject each change of the configs of a topic that has its earlier numbers of partitions.
 pub(crate) const EARLIER_COUNTS_LEVEL: i16 = 11;
+
+/// An older controller would accept the changes of a switchover that a later command has undone.
+pub(crate) const SWITCHOVER_LEVEL: i16 = 11;

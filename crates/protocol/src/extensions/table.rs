@@ -15,7 +15,8 @@ use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
 use super::lag::LAG_AGE_TAG;
 use super::links::{
-    LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, SET_ASIDE_TAG, TOPIC_STATUS_PREFIX,
+    LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, SCHEMAS_TAG, SET_ASIDE_TAG, SWITCHOVER_STATUS,
+    TOPIC_STATUS_PREFIX,
 };
 use super::lookup::LOOKUP_TAG;
 use super::memory_report::MEMORY_REPORT_TAG;
@@ -189,6 +190,11 @@ pub const EXTENSIONS: &[Extension] = &[
         permission: "ALTER on the cluster. The admin of a tenant can change its namespaces.",
     },
     config("The status of a link", ("link", REPORT, ""), ON_CLUSTER),
+    config(
+        "A link's part in a switchover",
+        ("link", SWITCHOVER_STATUS, ""),
+        ON_CLUSTER,
+    ),
     config(
         "The status of a link's topic",
         ("link", TOPIC_STATUS_PREFIX, "TOPIC"),

@@ -8,7 +8,7 @@ use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::links::{
     LinkReport, LinkSettings, LinkedTopicStatus, MADE_PREFIX, MIRROR, PARTITION_STATUS_PREFIX,
-    REPORT, TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
+    REPORT, SWITCHOVER_STATUS, TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
 };
 
 use super::entries::{ConfigEntries, plain_entry};
@@ -87,6 +87,9 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
     let mut add = |name, json: serde_json::Result<String>| {
         all.push(plain_entry(name, json.ok()).with_read_only(true))
     };
+    if let Some(status) = image.switchover_status(link) {
+        add(SWITCHOVER_STATUS.to_owned(), serde_json::to_string(&status));
+    }
     for (topic, config) in image.linked_topics().filter(|it| it.1.link == link) {
         let status = LinkedTopicStatus {
             is_mirror: config.is_mirror,

@@ -279,6 +279,7 @@ impl CreateLinkArgs {
             settings,
             report: None,
             topics: BTreeMap::new(),
+            switchover: None,
         };
         let mut link = LinkHandle::new(client, now, WAIT_MAX, context());
         show_round(&mut link).await?;

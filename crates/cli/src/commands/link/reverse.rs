@@ -2,6 +2,7 @@
 
 use clap::Args;
 use ottla_links::operator::{ChangeOptions, Switchover};
+use ottla_protocol::extensions::links::SwitchoverStep;
 
 use super::handle::{ChangeArgs, LinkArgs, SourceArgs};
 use super::promote::{check_dry_run, named, show_jobs};
@@ -11,10 +12,11 @@ use crate::failure::CommandError;
 
 /// Swap the roles of two Ottla clusters without losing a record
 ///
-/// The source needs a link to this cluster, created with --primary. This command closes the source's standby listeners, aborts
-/// its open transactions, makes its topics mirrors, waits until all records are here, and promotes the mirrors here. Jobs
-/// stop in the source and continue here. If the clusters differ, it names the differences and fails. It needs the ALTER
-/// permission on both clusters. If it is interrupted, neither side is writable until you repeat it.
+/// The source needs a link to this cluster, created with --primary. This command compares the clusters, and lets this one catch
+/// up while the source still accepts writes. It then makes the source read-only, aborts its open transactions, copies the last
+/// records, and promotes the mirrors here. Jobs stop in the source and continue here. If a step before the promotion fails, the
+/// source accepts writes again. If the command is killed, run it again against the cluster that is to be the primary. It needs the
+/// ALTER permission on both clusters.
 #[derive(Args, Debug)]
 pub(crate) struct SwitchoverArgs {
     #[command(flatten)]
@@ -57,32 +59,48 @@ impl SwitchoverArgs {
         let source = self.source.connect(&link.now).await?;
         let mut switchover = Switchover::new(link, source, options.clone()).await?;
         if self.change.dry_run {
-            let differences = switchover.differences().await?;
-            let mirrors = switchover.link.mirrors(&options.topics)?;
-            check_dry_run(&differences, &options)?;
-            message!("would switch over {}", named(&mirrors));
-            return Ok(());
+            return Box::pin(show_plan(switchover, &options)).await;
         }
-        if switchover.link.now.settings.is_primary && switchover.link.now.mirrors().next().is_none()
-        {
+        let Some(done) = Box::pin(switchover.run()).await? else {
             message!(
-                "nothing was changed, because this cluster is already the primary: to swap the roles, run the command against the other cluster"
+                "this cluster is already the primary: to swap the roles, run the command against the other cluster"
             );
             return Ok(());
-        }
-        let (mirrors, pause) = Box::pin(switchover.run()).await.inspect_err(|_| {
-            if switchover.has_closed_source() {
-                message!("warning: neither cluster accepts writes now: repeat this command, or run it against the other cluster to go back");
-            }
-        })?;
+        };
         message!(
             "switched over {} in {:.1} s",
-            named(&mirrors),
-            pause.as_secs_f64()
+            named(&done.topics),
+            done.pause.as_secs_f64()
         );
-        show_jobs(&switchover.link, &mirrors).await;
+        show_jobs(&switchover.link, &done.topics).await;
         Ok(())
     }
+}
+
+async fn show_plan(
+    mut switchover: Switchover,
+    options: &ChangeOptions,
+) -> Result<(), CommandError> {
+    if let Some(part) = switchover.unfinished() {
+        let action = match part.step {
+            SwitchoverStep::Promoting => "complete",
+            SwitchoverStep::Waiting | SwitchoverStep::Closing => "undo",
+        };
+        message!("would {action} an unfinished switchover, and then make this cluster the primary");
+        return Ok(());
+    }
+    let differences = switchover.differences().await?;
+    let mirrors = switchover.link.mirrors(&options.topics)?;
+    check_dry_run(&differences, options)?;
+    if let Some(left) = switchover.link.time_left().await? {
+        message!("would first catch up while the primary accepts writes; time left: {left}");
+    }
+    message!("would switch over {}", named(&mirrors));
+    message!(
+        "writes would pause for about {} s",
+        switchover.expected_pause().as_secs()
+    );
+    Ok(())
 }
 
 impl RejoinArgs {

@@ -5,11 +5,10 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::LinkDescription;
 use ottla_client::text::durations::format_seconds;
-use ottla_links::operator::{describe_time_left, names_of_links};
+use ottla_links::operator::names_of_links;
 use ottla_protocol::extensions::links::{LinkReport, PRIMARY, REQUEST, STANDBY};
 use ottla_protocol::extensions::state::CopyMethod;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
 use super::handle::LinkArgs;
 use crate::connect::ConnectArgs;
@@ -18,8 +17,8 @@ use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::output::Output;
 
-/// The speed is measured only for a lag that is older than this, and for this long.
-const SAMPLE_TIME: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(1);
+const UNFINISHED: &str = "a switchover has not ended: unless it is still running, run it again on the cluster that is to be the primary";
 
 /// List the links with their states and lag
 #[derive(Args, Debug)]
@@ -75,21 +74,12 @@ impl ListLinksArgs {
 
 impl DescribeLinkArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let (mut link, mut time_left) = (self.link.open(SAMPLE_TIME).await?, None);
-        if let Some(before) = link
-            .now
-            .lag()
-            .filter(|_| !self.json && link.now.lag_ms() > Some(SAMPLE_TIME.as_millis() as i64))
-        {
-            let began = Instant::now();
-            sleep(SAMPLE_TIME).await;
-            link.wait(|_| Ok(None)).await?;
-            time_left = link
-                .now
-                .lag()
-                .filter(|it| *it > 0)
-                .map(|lag| describe_time_left((before, lag), began.elapsed()));
-        }
+        let mut link = self.link.open(WAIT_MAX).await?;
+        let time_left = if self.json || !link.is_behind() {
+            None
+        } else {
+            link.time_left().await?
+        };
         let (link, mut output) = (link.now, Output::new());
         if self.json {
             output.json(&to_json(&link))?;
@@ -148,6 +138,8 @@ impl DescribeLinkArgs {
             .source_error
             .iter()
             .chain(&report.problems)
+            .map(String::as_str)
+            .chain(link.is_switching_over().then_some(UNFINISHED))
             .map(|it| format!("problem: {it}"));
         let active =
             (!report.active_here.is_empty() && report.is_paired != Some(true)).then(|| {

@@ -5,12 +5,15 @@
 //!
 //! - `settings`: the configs of a link and of a mirror;
 //! - `request`: what a command asks of the controller;
-//! - `status`: what brokers report about them.
+//! - `status`: what brokers report about them;
+//! - `switchover`: what both links of a pair store about a switchover.
 
 mod request;
 mod settings;
 mod status;
+mod switchover;
 
 pub use request::*;
 pub use settings::*;
 pub use status::*;
+pub use switchover::*;

@@ -133,6 +133,8 @@ pub struct LinkReport {
     pub is_paired: Option<bool>,
     /// The source's link to this cluster has the role of the primary.
     pub is_source_primary: bool,
+    /// Both clusters have a part in a switchover that has not ended.
+    pub has_unfinished_switchover: bool,
     /// When the offsets that all groups have here were read, by the controller's clock. It is `None` if none are copied.
     pub offsets_read_ms: Option<i64>,
     /// How long ago that was when the link was described.
