@@ -381,6 +381,19 @@ tests:
               runbook: docs/operate/alerts.md#ottlalinkbehind
   - interval: 1m
     input_series:
+      - { series: 'ottla_link_partitions{link="a", state="paused"}', values: 1+0x40 }
+      - { series: 'ottla_link_partitions{link="b", state="paused"}', values: 0+0x40 }
+    alert_rule_test:
+      - { eval_time: 25m, alertname: OttlaLinkPaused }
+      - eval_time: 35m
+        alertname: OttlaLinkPaused
+        exp_alerts:
+          - exp_labels: { severity: warning, link: a }
+            exp_annotations:
+              summary: "Link a has been paused for 30 minutes."
+              runbook: docs/operate/alerts.md#ottlalinkpaused
+  - interval: 1m
+    input_series:
       - { series: 'ottla_link_offsets_age_seconds{link="a"}', values: 0+60x30 }
       - { series: 'ottla_link_offsets_age_seconds{link="b"}', values: 4+0x30 }
     alert_rule_test:

@@ -202,6 +202,13 @@ groups:
         annotations:
           summary: "Link {{ $labels.link }} is not keeping up with its source."
           runbook: docs/operate/alerts.md#ottlalinkbehind
+      - alert: OttlaLinkPaused
+        expr: max by (job, link) (ottla_link_partitions{state="paused"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Link {{ $labels.link }} has been paused for 30 minutes."
+          runbook: docs/operate/alerts.md#ottlalinkpaused
       - alert: OttlaLinkOffsetsOld
         expr: max by (job, link) (ottla_link_offsets_age_seconds) > 300
         for: 1m

@@ -97,8 +97,13 @@ fn absent_source() {
     produce_numbers(&old.0, "t", 0..10);
     new.link_to(&old, "");
     new.wait_until_caught_up();
+    new.run("cluster health");
+    pause(&new);
+    new.wait_for("cluster health --json", "link-paused");
+    new.run("link resume dr");
     source.kill();
     new.wait_for("link describe dr", "t-0: cannot read from the source");
+    new.wait_for("cluster health --json", "link-overdue");
     assert_eq!(new.link()["lag"], Value::Null);
     assert!(metric(&broker, r#"ottla_link_lag_records{link="dr"}"#).is_err());
     new.expect_error(

@@ -218,6 +218,9 @@ fn a_promotion_that_arrives_after_the_reversal_is_rejected() {
     let claim = command.states()[1].status.claim.encode();
     for site in [&east, &west] {
         site.wait_for("link describe dr", "a switchover has not ended");
+        site.tool("cluster health")
+            .fail()
+            .expect_text("CRITICAL  a switchover");
     }
     east.run("link switchover dr --dry-run")
         .expect_error_text("would undo");

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use super::checks;
+use super::{checks, link_checks};
 use crate::failure::CommandError;
 use crate::findings;
 use crate::output::Output;
@@ -41,6 +41,8 @@ impl ClusterHealthArgs {
                             .await
                             .unwrap_or_default(),
                     );
+                    let links = self.survey.ask(link_checks::ask(&client)).await;
+                    found.extend(links.unwrap_or_default());
                 }
                 (checks::summary(&survey), found)
             }
