@@ -13,7 +13,9 @@ const MESSAGE_CHARACTERS_MAX: usize = 300;
 pub(crate) enum LinkError {
     #[error("cannot read from the source: {0}")]
     Source(String),
-    #[error("{servers} leads to cluster {found}, but the source is cluster {expected}")]
+    #[error(
+        "{servers} leads to cluster {found}, but the source is cluster {expected}: run `ottla link alter --source` with the right address"
+    )]
     OtherCluster {
         servers: String,
         found: String,

@@ -29,6 +29,7 @@ pub(crate) fn add(suite: &mut Suite) {
         unseen_promotion,
     );
     suite.standalone("link_opens_the_standby_listener_at_a_promotion", standby);
+    suite.standalone("link_of_a_primary_accepts_a_new_standby", new_standby);
 }
 
 /// Where a client that last read partition 0 in this epoch has to continue.
@@ -210,4 +211,23 @@ fn standby() {
     assert!(!connects());
     west.run("link promote dr --idle 100ms");
     assert!(connects());
+}
+
+fn new_standby() {
+    let ((mut lost, east), (_broker, west)) = (start(settings()), start(settings()));
+    produce_numbers(&east.0, "t", 0..10);
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    west.expect_records_of(&east, "t");
+    lost.kill();
+    west.run("link failover dr --yes");
+    let (_rebuilt, east) = start(settings());
+    west.run(&format!("link alter dr --source {}", east.0))
+        .expect_error_text("the standby is now cluster");
+    east.link_to(&west, "");
+    produce_numbers(&west.0, "t", 10..20);
+    east.run("link switchover dr");
+    produce_numbers(&east.0, "t", 20..30);
+    expect_numbers(&east.0, "t", 0..30);
+    west.expect_records_of(&east, "t");
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_client::admin::AlterConfigOp;
-use ottla_protocol::extensions::links::{LinkReport, PAUSED, ROLE, Remedy, RoundKind};
+use ottla_protocol::extensions::links::{CLUSTER_ID, LinkReport, PAUSED, ROLE, Remedy, RoundKind};
 use ottla_protocol::extensions::state::StateKind;
 
 use super::error::OperatorError;
@@ -18,6 +18,20 @@ const ROUND_PAUSE: Duration = Duration::from_millis(300);
 const REPORTED_MAX: usize = 20;
 
 impl LinkHandle {
+    /// Lets a primary that copies nothing pair with the cluster that its address leads to now. Returns that cluster's ID if it is
+    /// another one than before.
+    pub async fn accept_new_standby(&mut self) -> Result<Option<String>, OperatorError> {
+        if !self.now.settings.is_primary || self.now.mirrors().next().is_some() {
+            return Ok(None);
+        }
+        let found = self.round(RoundKind::Check, &[]).await?.other_cluster_id;
+        if let Some(id) = &found {
+            self.alter(&[AlterConfigOp::new(CLUSTER_ID, Some(id))], false)
+                .await?;
+        }
+        Ok(found)
+    }
+
     /// The topics whose records a rejoin would set aside. With `prepares`, it makes the link a standby and aborts the open
     /// transactions of its mirrors, so that all of them can tell.
     pub async fn plan_rejoin(

@@ -122,6 +122,9 @@ impl Round<'_> {
             let result = Box::pin(memory.offsets.fail_over(&mut self)).await;
             self.note_failure(StateKind::Offsets, "the offsets of groups", result);
         } else if let Err(why) = Box::pin(self.copy(memory)).await {
+            if let LinkError::OtherCluster { found, .. } = &why {
+                self.report.other_cluster_id = Some(message(found));
+            }
             self.report.source_error = Some(message(why));
             let result = Box::pin(memory.offsets.continue_without_source(&mut self)).await;
             self.note_failure(StateKind::Offsets, "the offsets of groups", result);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::extensions::links::{
-    CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS, WAS_PRIMARY,
-    check_link_name, is_client_setting, is_mirror_config, is_secret,
+    CLUSTER_ID, LinkSettings, MADE_PREFIX, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS,
+    WAS_PRIMARY, check_link_name, is_client_setting, is_mirror_config, is_secret,
 };
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
 
@@ -56,6 +56,8 @@ pub(super) fn settle_link(
             "{key} cannot be changed while the link has mirrors"
         )));
     }
+    // What the link has noted about one source would be wrong for another.
+    let has_other_source = differs(CLUSTER_ID);
     // Whoever can change a link must not be able to have its password sent elsewhere.
     let is_destination = |key: &str| {
         [SERVERS, REGISTRY_URL].contains(&key) || (is_client_setting(key) && !is_secret(key))
@@ -65,6 +67,7 @@ pub(super) fn settle_link(
     {
         next.retain(|key, _| !is_secret(key) || changes.contains_key(key));
     }
+    next.retain(|key, _| !has_other_source || !key.starts_with(MADE_PREFIX));
     if Some(
         LinkSettings::parse(next)
             .map_err(invalid)?

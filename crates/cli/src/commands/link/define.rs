@@ -48,7 +48,7 @@ pub(crate) struct CreateLinkArgs {
 /// Change what a link copies, or how it connects
 ///
 /// Each option replaces the whole value. If you change an address, the stored secrets are removed, so give --source-config
-/// again.
+/// again. On a primary without mirrors, --source can name another cluster, which then takes the place of a lost standby.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -324,6 +324,11 @@ impl AlterLinkArgs {
         }
         link.alter(&changes, options.dry_run).await?;
         if !options.dry_run && !link.now.settings.is_paused {
+            if options.source.source.is_some()
+                && let Some(id) = link.accept_new_standby().await?
+            {
+                message!("the standby is now cluster {}", escaped(&id));
+            }
             show_round(&mut link).await?;
         }
         message!(

@@ -117,6 +117,8 @@ pub struct LinkReport {
     pub request: String,
     /// Why the source could not be read at all.
     pub source_error: Option<String>,
+    /// The ID of the cluster at the source's address, if that is another one.
+    pub other_cluster_id: Option<String>,
     /// What should have been copied, and was not.
     pub problems: Vec<String>,
     /// What the link leaves out on purpose.
