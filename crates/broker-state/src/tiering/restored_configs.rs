@@ -4,7 +4,8 @@
 //! exist, so they are written atomically with the topics, and releases that do not know them skip them.
 
 use ottla_metadata::config::{
-    DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults, defaults_for, is_true,
+    DynamicBrokerConfigs, Governs, InvalidConfig, TopicConfigDefaults, defaults_for, is_true,
+    topic_key,
 };
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_metadata::record::{ConfigRecord, MetadataRecord};
@@ -13,27 +14,19 @@ use ottla_protocol::extensions::store_command::RestoredPartition;
 use ottla_protocol::extensions::store_report::BACKUP;
 
 const RESOURCE: &str = "effective.topic.defaults";
-/// The default for backups is described only if it is true.
-const KEYS: [&str; 11] = [
-    BACKUP,
-    "cleanup.policy",
-    "delete.retention.ms",
-    "local.retention.bytes",
-    "local.retention.ms",
-    "max.compaction.lag.ms",
-    "min.compaction.lag.ms",
-    "remote.copy.lag.bytes",
-    "remote.copy.lag.ms",
-    "retention.bytes",
-    "retention.ms",
-];
+
+/// Whether a restore keeps the default of a config. That for backups is described only if it is true.
+fn is_saved(name: &str) -> bool {
+    topic_key(name).is_some_and(|key| match key.governs {
+        Governs::Retention | Governs::LocalRetention | Governs::Uploads => true,
+        Governs::Acceptance | Governs::Storage | Governs::Other => false,
+    })
+}
 
 fn values(defaults: &TopicConfigDefaults, only_dynamic: bool) -> Configs {
     let described = defaults.describe(&Configs::new()).into_iter();
     described
-        .filter(|config| {
-            KEYS.contains(&config.name) && (config.source.is_dynamic() || !only_dynamic)
-        })
+        .filter(|config| is_saved(config.name) && (config.source.is_dynamic() || !only_dynamic))
         .filter_map(|config| Some((config.name.to_owned(), config.value?)))
         .collect()
 }

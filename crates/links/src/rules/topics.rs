@@ -1,9 +1,7 @@
 //! What becomes of a topic of the source, and which of its configs are copied.
 
-use ottla_metadata::config::MirrorConfig;
+use ottla_metadata::config::{Governs, MirrorConfig, topic_key};
 use ottla_protocol::TopicId;
-use ottla_protocol::extensions::links::is_mirror_config;
-use ottla_protocol::records::restored::RESTORING;
 
 /// What a topic is in the source.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -99,41 +97,31 @@ pub(crate) fn topic_action(
     }
 }
 
-/// Whether a link copies a topic config. The others describe the machines of a cluster, not its records.
-pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
-    const LOCAL: [&str; 10] = [
-        "min.insync.",
-        "remote.",
-        "local.retention.",
-        "leader.replication.",
-        "follower.replication.",
-        "unclean.",
-        "flush.",
-        "ottla.flush",
-        "ottla.remote.",
-        RESTORING,
-    ];
-    let is_local = LOCAL.iter().any(|it| name.starts_with(it))
-        || (has_own_retention && name.starts_with("retention."));
-    !is_local && !is_mirror_config(name)
+/// What a mirror gets of a config of its source topic.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum ConfigCopy {
+    /// The config describes the machines of a cluster, not its records.
+    Nothing,
+    /// The topic's own value.
+    Value,
+    /// That, or else the source's default.
+    ValueOrDefault,
 }
 
-/// Whether the source's default for a config is copied too, because it decides which records are kept or accepted.
-pub(crate) fn copies_default(name: &str) -> bool {
-    name.starts_with("retention.")
-        || name.ends_with(".compaction.lag.ms")
-        || [
-            "cleanup.policy",
-            "delete.retention.ms",
-            "message.timestamp.type",
-            "max.message.bytes",
-        ]
-        .contains(&name)
+/// The value of a config that Ottla does not have is wanted too, so that the link reports it.
+pub(crate) fn config_copy(name: &str, has_own_retention: bool) -> ConfigCopy {
+    match topic_key(name).map(|it| it.governs) {
+        _ if has_own_retention && name.starts_with("retention.") => ConfigCopy::Nothing,
+        Some(Governs::Acceptance | Governs::Retention) => ConfigCopy::ValueOrDefault,
+        Some(Governs::LocalRetention | Governs::Uploads | Governs::Storage) => ConfigCopy::Nothing,
+        Some(Governs::Other) | None => ConfigCopy::Value,
+    }
 }
 
 /// Whether a config is given to a mirror of a tiered topic, which is usually larger than the disks. It stays local afterward.
 pub(crate) fn is_initial_tiering_config(name: &str) -> bool {
-    name == "remote.storage.enable" || name.starts_with("local.retention.")
+    name == "remote.storage.enable"
+        || topic_key(name).is_some_and(|it| it.governs == Governs::LocalRetention)
 }
 
 #[cfg(test)]
@@ -201,6 +189,23 @@ mod tests {
             [Create, SkipMirror]
         );
         assert_eq!(actions(PRIMARY), [Ignore; 5]);
+    }
+
+    #[test]
+    fn a_mirror_gets_the_configs_that_concern_its_records() {
+        for (name, expected) in [
+            ("retention.ms", ConfigCopy::ValueOrDefault),
+            ("max.message.bytes", ConfigCopy::ValueOrDefault),
+            ("segment.ms", ConfigCopy::Value),
+            ("ottla.forward.to", ConfigCopy::Value),
+            ("local.retention.ms", ConfigCopy::Nothing),
+            ("min.insync.replicas", ConfigCopy::Nothing),
+            ("ottla.mirror.set.aside", ConfigCopy::Nothing),
+            ("ottla.remote.backup", ConfigCopy::Nothing),
+        ] {
+            assert_eq!(config_copy(name, false), expected, "{name}");
+        }
+        assert_eq!(config_copy("retention.ms", true), ConfigCopy::Nothing);
     }
 
     #[test]

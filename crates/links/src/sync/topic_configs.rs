@@ -11,7 +11,7 @@ use ottla_protocol::extensions::state::StateKind::Jobs;
 
 use super::round::Round;
 use crate::rules::ownership::Relation;
-use crate::rules::topics::{copies_config, copies_default, is_initial_tiering_config};
+use crate::rules::topics::{ConfigCopy, config_copy, is_initial_tiering_config};
 
 const TIERING_SWITCH: &str = "remote.storage.enable";
 /// The first copy of a compacted topic can take longer than a `delete.retention.ms` below this.
@@ -140,7 +140,9 @@ impl ConfigChanges {
             if entry.source == ConfigSource::Topic && topic_key(&entry.name).is_none() {
                 self.unknown_configs.insert(entry.name.clone());
             } else if entry.source == ConfigSource::Topic
-                || (copies_default(&entry.name) && differs())
+                || (config_copy(&entry.name, round.link.has_own_retention)
+                    == ConfigCopy::ValueOrDefault
+                    && differs())
             {
                 wanted.insert(entry.name.clone(), value.clone());
             }
@@ -199,7 +201,7 @@ impl ConfigChanges {
 
 /// With a prefix, the targets of a job would have other names.
 fn is_copied(round: &Round<'_>, name: &str) -> bool {
-    copies_config(name, round.link.has_own_retention)
+    config_copy(name, round.link.has_own_retention) != ConfigCopy::Nothing
         && name != JOB_PRINCIPAL
         && (round.link.prefix.is_empty() || !is_job_config(name))
 }

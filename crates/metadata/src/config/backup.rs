@@ -4,8 +4,8 @@ use ottla_protocol::TopicId;
 use ottla_protocol::extensions::store_report::BACKUP;
 
 use super::{
-    ConfigType, ConfigValidator, ConfigVisibility, Synonym, TopicConfigDefaults, TopicConfigKey,
-    Unit, is_true,
+    ConfigType, ConfigValidator, ConfigVisibility, Governs, Synonym, TopicConfigDefaults,
+    TopicConfigKey, Unit, is_true,
 };
 use crate::image::{Configs, TopicImage};
 use crate::topic_name::is_internal;
@@ -24,6 +24,7 @@ pub(super) const ENABLED: TopicConfigKey = TopicConfigKey {
         default: Some("false"),
     }],
     visibility: ConfigVisibility::WhereSet,
+    governs: Governs::Uploads,
     documentation: "Whether the topic is backed up to the object store at ottla.remote.url, so that it can be restored from \
                     there. All records also stay on the brokers' disks. It has no effect on tiered and internal topics.",
 };
@@ -33,6 +34,7 @@ pub(super) const SOURCE: TopicConfigKey = TopicConfigKey {
     default: Some(""),
     synonyms: &[],
     visibility: ConfigVisibility::Hidden,
+    governs: Governs::Storage,
     documentation: "The ID of the topic whose backup is being restored into this topic.",
     ..ENABLED
 };

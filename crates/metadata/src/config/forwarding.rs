@@ -8,8 +8,8 @@ use ottla_protocol::extensions::jobs::{
 
 use super::resolved::ConfigValues;
 use super::{
-    ConfigType, ConfigValidator, ConfigVisibility, InvalidConfig, TopicConfig, TopicConfigKey,
-    TopicTimestampType,
+    ConfigType, ConfigValidator, ConfigVisibility, Governs, InvalidConfig, TopicConfig,
+    TopicConfigKey, TopicTimestampType,
 };
 use crate::config::is_true;
 use crate::image::Configs;
@@ -234,6 +234,7 @@ const fn key(
         validator,
         synonyms: &[],
         visibility: ConfigVisibility::WhereSet,
+        governs: Governs::Other,
         documentation,
     }
 }

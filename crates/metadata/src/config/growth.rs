@@ -6,7 +6,7 @@ use ottla_protocol::extensions::growth::{
 };
 use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, GROWN_AT};
 
-use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
+use super::{ConfigType, ConfigValidator, ConfigVisibility, Governs, TopicConfigKey};
 use crate::image::Configs;
 
 pub(super) const MAX: TopicConfigKey = TopicConfigKey {
@@ -16,6 +16,7 @@ pub(super) const MAX: TopicConfigKey = TopicConfigKey {
     validator: ConfigValidator::AtLeast(0),
     synonyms: &[],
     visibility: ConfigVisibility::WhereSet,
+    governs: Governs::Other,
     documentation: "The number of partitions up to which the topic doubles by itself under load, while it keeps the order of \
                     each key for active consumer groups. The value 0 turns this off.",
 };

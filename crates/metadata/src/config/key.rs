@@ -12,7 +12,25 @@ pub struct TopicConfigKey {
     /// The broker settings that the default is taken from, highest precedence first.
     pub synonyms: &'static [Synonym],
     pub visibility: ConfigVisibility,
+    pub governs: Governs,
     pub documentation: &'static str,
+}
+
+/// What a config decides. Links and both kinds of restore match on it to choose the values and the defaults that a copy gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Governs {
+    /// Which records are accepted, and which timestamps they get. Producers rely on its default too.
+    Acceptance,
+    /// How long records are kept.
+    Retention,
+    /// How long a tiered topic keeps its records on the disks.
+    LocalRetention,
+    /// When records reach the object store.
+    Uploads,
+    /// How this cluster stores, replicates or copies the records.
+    Storage,
+    /// Anything else. A copy gets the topic's own value, but each cluster chooses its default.
+    Other,
 }
 
 /// The type of a value, with the codes of Kafka's DescribeConfigs.

@@ -7,8 +7,8 @@ use ottla_protocol::extensions::partition_counts::{
 };
 
 use super::{
-    ConfigType, ConfigValidator, ConfigValue, ConfigVisibility, InvalidConfig, TopicConfig,
-    TopicConfigKey, is_true, key_index_config,
+    ConfigType, ConfigValidator, ConfigValue, ConfigVisibility, Governs, InvalidConfig,
+    TopicConfig, TopicConfigKey, is_true, key_index_config,
 };
 use crate::image::{Configs, TopicImage};
 
@@ -19,6 +19,7 @@ pub(super) const INDEX: TopicConfigKey = TopicConfigKey {
     validator: ConfigValidator::OneOfAnyCase(&["none", "latest", "history"]),
     synonyms: &[],
     visibility: ConfigVisibility::WhereSet,
+    governs: Governs::Other,
     documentation: "Which records of a key can be looked up without reading the topic: none, the latest one, or the whole \
                     history. A topic with ottla.expected.offsets has at least latest. A compacted topic cannot have history.",
 };

@@ -4,7 +4,7 @@ use ottla_protocol::TopicId;
 use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID, SET_ASIDE};
 use ottla_protocol::records::restored::RESTORING;
 
-use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
+use super::{ConfigType, ConfigValidator, ConfigVisibility, Governs, TopicConfigKey};
 use crate::image::Configs;
 
 /// The generation of a mirror, and its last link. The controller sets it, and never removes it.
@@ -19,6 +19,7 @@ pub(super) const LINK: TopicConfigKey = TopicConfigKey {
     validator: ConfigValidator::Any,
     synonyms: &[],
     visibility: ConfigVisibility::WhereSet,
+    governs: Governs::Storage,
     documentation: "The link that copies this topic from another cluster. Producers cannot write to such a mirror. Use the \
                     command ottla link to set and remove it.",
 };

@@ -43,7 +43,7 @@ pub use group::{GroupConfigDefaults, InvalidGroupConfig};
 pub use growth::GrowthConfig;
 pub(crate) use growth::uses_growth;
 pub use job_table::BROKER_JOB_CONFIGS;
-pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
+pub use key::{ConfigType, ConfigVisibility, Governs, Synonym, TopicConfigKey, Unit};
 pub use key_index::defaults_for;
 pub(crate) use key_index::is_compacted;
 pub(crate) use mirror::REOPENED;

@@ -1,7 +1,7 @@
 //! What a topic asks of the schemas of its keys and values, by our settings or by those of Confluent Server.
 
 use super::resolved::ConfigValues;
-use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
+use super::{ConfigType, ConfigValidator, ConfigVisibility, Governs, TopicConfigKey};
 
 const TOPIC_NAME: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 const RECORD_NAME: &str = "io.confluent.kafka.serializers.subject.RecordNameStrategy";
@@ -95,6 +95,7 @@ const fn validation(name: &'static str, documentation: &'static str) -> TopicCon
         validator: ConfigValidator::OneOf(&["none", "id", "full"]),
         synonyms: &[],
         visibility: ConfigVisibility::WhereSet,
+        governs: Governs::Other,
         documentation,
     }
 }

@@ -1,8 +1,8 @@
 //! The topic configuration keys: Kafka 4.4's 37 public ones, its internal one, and ours.
 
 use super::{
-    ConfigType, ConfigValidator, ConfigVisibility, Synonym, TopicConfigKey, Unit, forwarding,
-    schema_rules,
+    ConfigType, ConfigValidator, ConfigVisibility, Governs, Synonym, TopicConfigKey, Unit,
+    forwarding, schema_rules,
 };
 
 const LONG_MAX: &str = "9223372036854775807";
@@ -16,6 +16,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "delete",
             ConfigValidator::EachOf(&["compact", "delete"]),
         ),
+        Governs::Retention,
         &[same("log.cleanup.policy", "delete")],
         "How old records are removed. The delete policy removes old segments, and the compact policy keeps the latest \
          record for each key. You can specify both. An empty value keeps all records.",
@@ -27,6 +28,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "-1",
             ConfigValidator::GzipLevel,
         ),
+        Governs::Other,
         &[same("compression.gzip.level", "-1")],
         "The compression level when compression.type is gzip. The value -1 selects gzip's default level.",
     ),
@@ -37,6 +39,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "9",
             ConfigValidator::Within(1, 17),
         ),
+        Governs::Other,
         &[same("compression.lz4.level", "9")],
         "The compression level when compression.type is lz4.",
     ),
@@ -47,6 +50,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "producer",
             ConfigValidator::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
         ),
+        Governs::Other,
         &[same("compression.type", "producer")],
         "The compression codec for stored batches. The value producer keeps the codec that the producer used. With any \
          other value, the broker recompresses batches that use a different codec.",
@@ -58,6 +62,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "3",
             ConfigValidator::Within(-131_072, 22),
         ),
+        Governs::Other,
         &[same("compression.zstd.level", "3")],
         "The compression level when compression.type is zstd.",
     ),
@@ -72,6 +77,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "86400000",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Retention,
         &[same("log.cleaner.delete.retention.ms", "86400000")],
         "How long a compacted topic keeps the tombstones of deleted keys.",
     ),
@@ -82,6 +88,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Other,
         &[],
         "Whether share groups can use this topic as their dead-letter topic.",
     ),
@@ -92,6 +99,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "60000",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Other,
         &[same("log.segment.delete.delay.ms", "60000")],
         "How long the files of a deleted segment remain on disk.",
     ),
@@ -102,6 +110,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             LONG_MAX,
             ConfigValidator::AtLeast(1),
         ),
+        Governs::Storage,
         &[same("log.flush.interval.messages", LONG_MAX)],
         "The number of records after which a log is synced to disk. It applies only with ottla.flush=async.",
     ),
@@ -112,6 +121,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             LONG_MAX,
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Storage,
         &[
             unset("log.flush.interval.ms"),
             same("log.flush.scheduler.interval.ms", LONG_MAX),
@@ -125,6 +135,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "",
             ConfigValidator::ThrottledReplicas,
         ),
+        Governs::Storage,
         &[],
         "The replicas whose replication is throttled on the follower side while they are out of sync. Give a list of \
          partition:broker pairs, or * for all replicas.",
@@ -136,6 +147,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "4096",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Other,
         &[same("log.index.interval.bytes", "4096")],
         "The number of log bytes between two entries in the offset index.",
     ),
@@ -146,6 +158,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
         validator: ConfigValidator::AtLeast(1),
         synonyms: &[],
         visibility: ConfigVisibility::Internal,
+        governs: Governs::Other,
         documentation: "The same as segment.bytes, but without its minimum value. It is intended for tests.",
     },
     public(
@@ -155,6 +168,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "",
             ConfigValidator::ThrottledReplicas,
         ),
+        Governs::Storage,
         &[],
         "The replicas whose replication is throttled on the leader side while they are out of sync. Give a list of \
          partition:broker pairs, or * for all replicas.",
@@ -166,6 +180,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "-2",
             ConfigValidator::AtLeast(-2),
         ),
+        Governs::LocalRetention,
         &[same("log.local.retention.bytes", "-2")],
         "How many bytes of each partition a tiered topic keeps on local disk. The value -2 means that retention.bytes \
          applies.",
@@ -177,6 +192,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "-2",
             ConfigValidator::AtLeast(-2),
         ),
+        Governs::LocalRetention,
         &[same("log.local.retention.ms", "-2")],
         "How long a tiered topic keeps records on local disk. The value -2 means that retention.ms applies.",
     ),
@@ -187,6 +203,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             LONG_MAX,
             ConfigValidator::AtLeast(1),
         ),
+        Governs::Retention,
         &[same("log.cleaner.max.compaction.lag.ms", LONG_MAX)],
         "The age at which records are compacted even if the log has not reached min.cleanable.dirty.ratio.",
     ),
@@ -197,6 +214,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "2147483639",
             ConfigValidator::Within(1, 2_147_483_639),
         ),
+        Governs::Other,
         &[same("max.decompressed.message.bytes", "2147483639")],
         "The maximum size of a record after decompression.",
     ),
@@ -207,6 +225,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "1048588",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Acceptance,
         &[same("message.max.bytes", "1048588")],
         "The maximum size of a record batch, measured after the producer has compressed it.",
     ),
@@ -217,6 +236,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "3600000",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Other,
         &[same("log.message.timestamp.after.max.ms", "3600000")],
         "How far a record's timestamp can be ahead of the broker's clock before the record is rejected.",
     ),
@@ -227,6 +247,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             LONG_MAX,
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Other,
         &[same("log.message.timestamp.before.max.ms", LONG_MAX)],
         "How far a record's timestamp can be behind the broker's clock before the record is rejected.",
     ),
@@ -237,6 +258,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "CreateTime",
             ConfigValidator::OneOf(&["CreateTime", "LogAppendTime"]),
         ),
+        Governs::Acceptance,
         &[same("log.message.timestamp.type", "CreateTime")],
         "Whether record timestamps come from the producer (CreateTime) or from the broker's clock (LogAppendTime).",
     ),
@@ -247,6 +269,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "0.5",
             ConfigValidator::Within(0, 1),
         ),
+        Governs::Other,
         &[same("log.cleaner.min.cleanable.ratio", "0.5")],
         "The fraction of a log that must be uncompacted before the log is compacted.",
     ),
@@ -257,6 +280,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "0",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Retention,
         &[same("log.cleaner.min.compaction.lag.ms", "0")],
         "The minimum age that a record must reach before it can be compacted.",
     ),
@@ -267,6 +291,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "1",
             ConfigValidator::AtLeast(1),
         ),
+        Governs::Storage,
         &[same("min.insync.replicas", "1")],
         "The number of replicas that must store a record before a write with acks=all succeeds. A value above \
          the replication factor means all replicas. With three or more replicas, writes wait for a majority \
@@ -283,6 +308,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
         validator: ConfigValidator::OneOf(&["fsync", "async"]),
         synonyms: &[same("ottla.flush", "fsync")],
         visibility: ConfigVisibility::Ottla,
+        governs: Governs::Storage,
         documentation: "When a replica counts a record as stored. With fsync, the record must be synced to disk, so it \
             survives a power failure. With async, it only has to be in the page cache, so it survives a crash of the \
             broker process but not a power failure.",
@@ -322,6 +348,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Other,
         &[same("log.preallocate", "false")],
         "Whether disk space for a whole segment is allocated when the segment is created.",
     ),
@@ -332,6 +359,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "-1",
             ConfigValidator::AtLeast(-1),
         ),
+        Governs::Uploads,
         &[same("log.remote.copy.lag.bytes", "-1")],
         "A closed segment is copied to the object store once this many bytes of newer records have been \
          written to the partition. The value 0 means immediately, and -1 means that local.retention.bytes \
@@ -344,6 +372,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "0",
             ConfigValidator::AtLeast(-1),
         ),
+        Governs::Uploads,
         &[same("log.remote.copy.lag.ms", "0")],
         "The age at which a closed segment is copied to the object store. The value 0 means immediately, and -1 means \
          that local.retention.ms applies.",
@@ -355,6 +384,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Storage,
         &[],
         "Whether copying to the object store is stopped. Records that were already copied remain readable.",
     ),
@@ -365,6 +395,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Storage,
         &[],
         "Whether remote.storage.enable can be changed to false. That change deletes the records that exist only in the \
          object store.",
@@ -376,6 +407,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Storage,
         &[],
         "Whether the topic uses tiered storage, which copies closed segments to the object store at ottla.remote.url.",
     ),
@@ -386,6 +418,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "-1",
             ConfigValidator::Any,
         ),
+        Governs::Retention,
         &[same("log.retention.bytes", "-1")],
         "The size that a partition can reach before its oldest segments are deleted. The value -1 means no size limit.",
     ),
@@ -396,6 +429,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "604800000",
             ConfigValidator::AtLeast(-1),
         ),
+        Governs::Retention,
         &[
             unset("log.retention.ms"),
             Synonym {
@@ -414,6 +448,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "1073741824",
             ConfigValidator::AtLeast(1_048_576),
         ),
+        Governs::Other,
         &[same("log.segment.bytes", "1073741824")],
         "The size at which a segment is closed and a new one is started.",
     ),
@@ -424,6 +459,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "10485760",
             ConfigValidator::AtLeast(4),
         ),
+        Governs::Other,
         &[same("log.index.size.max.bytes", "10485760")],
         "The maximum size of a segment's index. A new segment is started when the index is full.",
     ),
@@ -434,6 +470,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "0",
             ConfigValidator::AtLeast(0),
         ),
+        Governs::Other,
         &[
             unset("log.roll.jitter.ms"),
             hours("log.roll.jitter.hours", "0"),
@@ -448,6 +485,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "604800000",
             ConfigValidator::AtLeast(1),
         ),
+        Governs::Other,
         &[unset("log.roll.ms"), hours("log.roll.hours", "168")],
         "The age at which a segment is closed and a new one is started.",
     ),
@@ -458,6 +496,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             "false",
             ConfigValidator::Any,
         ),
+        Governs::Storage,
         &[same("unclean.leader.election.enable", "false")],
         "This setting is accepted but has no effect. Ottla holds an unclean leader election only on request.",
     ),
@@ -470,6 +509,7 @@ pub fn topic_key(name: &str) -> Option<&'static TopicConfigKey> {
 
 const fn public(
     (name, kind, default, check): (&'static str, ConfigType, &'static str, ConfigValidator),
+    governs: Governs,
     synonyms: &'static [Synonym],
     documentation: &'static str,
 ) -> TopicConfigKey {
@@ -480,6 +520,7 @@ const fn public(
         validator: check,
         synonyms,
         visibility: ConfigVisibility::Public,
+        governs,
         documentation,
     }
 }

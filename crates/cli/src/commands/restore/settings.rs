@@ -7,7 +7,7 @@
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{
-    TopicConfigDefaults, defaults_for, dynamic_topic_default_setting, is_true,
+    Governs, TopicConfigDefaults, defaults_for, dynamic_topic_default_setting, is_true, topic_key,
 };
 use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::records::restored::RESTORING;
@@ -21,19 +21,6 @@ const POLICY: &str = "cleanup.policy";
 const MIN_REPLICAS: &str = "min.insync.replicas";
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 const LOCAL_RETENTION: [&str; 2] = ["local.retention.ms", "local.retention.bytes"];
-/// The defaults that a topic takes along. The others tune a cluster, and are for its operator to choose.
-const PRESERVED: [&str; 10] = [
-    POLICY,
-    RETENTION[0],
-    RETENTION[1],
-    LOCAL_RETENTION[0],
-    LOCAL_RETENTION[1],
-    "delete.retention.ms",
-    "min.compaction.lag.ms",
-    "max.compaction.lag.ms",
-    "message.timestamp.type",
-    "max.message.bytes",
-];
 /// These have no broker default, so validation is off where they are not set.
 const VALIDATION_OFF: [(&str, &str); 4] = [
     ("ottla.key.schema.validation", "none"),
@@ -109,8 +96,7 @@ impl SettingRules {
         let is_tiered = is_true(configs.get("remote.storage.enable"));
         let mut preserved = self.source.clone();
         preserved.retain(|name, value| {
-            PRESERVED.contains(&name.as_str())
-                && (is_tiered || !LOCAL_RETENTION.contains(&name.as_str()))
+            is_preserved(name, is_tiered)
                 && !configs.contains_key(name)
                 && self.target.get(name) != Some(&*value)
         });
@@ -169,7 +155,7 @@ impl SettingRules {
         let differing = self.source.iter().filter_map(|(name, old)| {
             let new = self.target.get(name)?;
             let is_replaced = new != old
-                && !PRESERVED.contains(&name.as_str())
+                && !is_preserved(name, true)
                 && (name != MIN_REPLICAS || old.parse::<i64>().ok() < new.parse().ok());
             is_replaced.then(|| format!("{name}={old} (here {new})"))
         });
@@ -267,13 +253,20 @@ fn turned_off(configs: &ConfigValues, name: &str) -> ConfigValues {
     overrides
 }
 
+/// Whether a topic takes the default of a config along. The others tune a cluster, and are for its operator to choose.
+fn is_preserved(name: &str, is_tiered: bool) -> bool {
+    topic_key(name).is_some_and(|key| match key.governs {
+        Governs::Acceptance | Governs::Retention => true,
+        Governs::LocalRetention => is_tiered,
+        Governs::Uploads | Governs::Storage | Governs::Other => false,
+    })
+}
+
 /// The preserved defaults among these dynamic broker configs, under the names of topic configs.
 pub(super) fn dynamic_defaults(cluster_configs: &ConfigValues) -> ConfigValues {
     let renamed = cluster_configs.iter().filter_map(|(name, value)| {
         let (key, _) = dynamic_topic_default_setting(name)?;
-        PRESERVED
-            .contains(&key.name)
-            .then(|| (key.name.to_owned(), value.clone()))
+        is_preserved(key.name, true).then(|| (key.name.to_owned(), value.clone()))
     });
     renamed.collect()
 }
