@@ -1,7 +1,7 @@
 //! Keeps a restore from deleting records because they have expired, or the new brokers have other defaults. Pure.
 //!
-//! The checkpoint saves the defaults that decide how long records are kept. They are config records of a broker that cannot
-//! exist, so they are written atomically with the topics, and releases that do not know them skip them.
+//! The checkpoint saves the defaults that decide which records are accepted, and how long they are kept. They are config records of
+//! a broker that cannot exist, so they are written atomically with the topics, and releases that do not know them skip them.
 
 use ottla_metadata::config::{
     DynamicBrokerConfigs, Governs, InvalidConfig, TopicConfigDefaults, defaults_for, is_true,
@@ -18,8 +18,10 @@ const RESOURCE: &str = "effective.topic.defaults";
 /// Whether a restore keeps the default of a config. That for backups is described only if it is true.
 fn is_saved(name: &str) -> bool {
     topic_key(name).is_some_and(|key| match key.governs {
-        Governs::Retention | Governs::LocalRetention | Governs::Uploads => true,
-        Governs::Acceptance | Governs::Storage | Governs::Other => false,
+        Governs::Acceptance | Governs::Retention | Governs::LocalRetention | Governs::Uploads => {
+            true
+        }
+        Governs::Storage | Governs::Other => false,
     })
 }
 
@@ -31,7 +33,7 @@ fn values(defaults: &TopicConfigDefaults, only_dynamic: bool) -> Configs {
         .collect()
 }
 
-/// The defaults that decide how long records are kept.
+/// The defaults that a restore keeps.
 pub(super) fn retention_defaults(defaults: &TopicConfigDefaults) -> Configs {
     values(defaults, false)
 }
@@ -229,6 +231,18 @@ mod tests {
                 "",
                 "",
                 "cleanup.policy=compact",
+            ),
+            (
+                Some("message.max.bytes=9000000"),
+                "",
+                "",
+                "max.message.bytes=9000000",
+            ),
+            (
+                Some("log.message.timestamp.type=LogAppendTime"),
+                "",
+                "",
+                "message.timestamp.type=LogAppendTime",
             ),
             (None, "", "", "retention.ms=-1"),
             (None, "", "retention.ms=5", ""),
