@@ -9,6 +9,7 @@ use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::OPERATING_CONFIGS;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::state::StateKind;
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
@@ -24,6 +25,30 @@ pub(super) enum DefinitionKind {
     Groups,
     /// Tenants and namespaces that own nothing
     Tenants,
+}
+
+impl DefinitionKind {
+    /// The definitions that `ottla apply` reads from a cluster for a kind of state.
+    fn of(kind: StateKind) -> Option<DefinitionKind> {
+        match kind {
+            StateKind::Topics => Some(DefinitionKind::Topics),
+            StateKind::Tenants => Some(DefinitionKind::Tenants),
+            StateKind::Acls => Some(DefinitionKind::Acls),
+            StateKind::Quotas => Some(DefinitionKind::Quotas),
+            StateKind::GroupConfigs => Some(DefinitionKind::Groups),
+            // A job is defined by the configs of its group or its topic, and the registry compares the schemas.
+            StateKind::Jobs | StateKind::Schemas => None,
+            // Files do not define these.
+            StateKind::Records
+            | StateKind::Users
+            | StateKind::DelegationTokens
+            | StateKind::BrokerDefaults
+            | StateKind::TopicRules
+            | StateKind::JobSecrets
+            | StateKind::Offsets
+            | StateKind::Links => None,
+        }
+    }
 }
 
 pub(super) type QuotaValues = BTreeMap<String, f64>;
@@ -55,10 +80,42 @@ impl ClusterDefinitions {
         whole: &[DefinitionKind],
     ) -> Result<Self, ClientError> {
         let mut present = ClusterDefinitions::default();
-        if whole.contains(&DefinitionKind::Tenants) || !wanted.tenants.is_empty() {
-            present.tenants = super::tenants::read(client).await?;
+        for kind in StateKind::ALL.into_iter().filter_map(DefinitionKind::of) {
+            let is_whole = whole.contains(&kind);
+            match kind {
+                DefinitionKind::Topics => present.read_topics(client, wanted, is_whole).await?,
+                DefinitionKind::Groups => present.read_groups(client, wanted, is_whole).await?,
+                DefinitionKind::Tenants if is_whole || !wanted.tenants.is_empty() => {
+                    present.tenants = super::tenants::read(client).await?;
+                }
+                DefinitionKind::Acls if is_whole || !wanted.acls.is_empty() => {
+                    match bindings::read_all(client).await {
+                        Err(error)
+                            if wanted.acls.is_empty()
+                                && error.code() == Some(ErrorCode::SecurityDisabled) => {}
+                        acls => present.acls.extend(acls?),
+                    }
+                }
+                DefinitionKind::Quotas if is_whole || !wanted.quotas.is_empty() => {
+                    let quotas = client.admin().describe_client_quotas().await?.into_iter();
+                    present
+                        .quotas
+                        .extend(quotas.map(|it| (it.entity, it.values)));
+                }
+                DefinitionKind::Tenants | DefinitionKind::Acls | DefinitionKind::Quotas => {}
+            }
         }
-        let owned = if whole.contains(&DefinitionKind::Topics) {
+        Ok(present)
+    }
+
+    /// Reads the wanted topics, or all that the user owns as well.
+    async fn read_topics(
+        &mut self,
+        client: &Client,
+        wanted: &ClusterDefinitions,
+        is_whole: bool,
+    ) -> Result<(), ClientError> {
+        let owned = if is_whole {
             Some(OwnedNames::read(client).await?)
         } else {
             None
@@ -72,26 +129,9 @@ impl ClusterDefinitions {
                 replication_factor: Some(topic.replication_factor),
                 configs: topic.configs,
             };
-            present.topics.insert(name, definition);
+            self.topics.insert(name, definition);
         }
-        if whole.contains(&DefinitionKind::Acls) || !wanted.acls.is_empty() {
-            match bindings::read_all(client).await {
-                Err(error)
-                    if wanted.acls.is_empty()
-                        && error.code() == Some(ErrorCode::SecurityDisabled) => {}
-                acls => present.acls.extend(acls?),
-            }
-        }
-        if whole.contains(&DefinitionKind::Quotas) || !wanted.quotas.is_empty() {
-            let quotas = client.admin().describe_client_quotas().await?.into_iter();
-            present
-                .quotas
-                .extend(quotas.map(|it| (it.entity, it.values)));
-        }
-        present
-            .read_groups(client, wanted, whole.contains(&DefinitionKind::Groups))
-            .await?;
-        Ok(present)
+        Ok(())
     }
 
     /// Reads the settings of the wanted groups, or of all groups that have any.

@@ -1,5 +1,8 @@
 //! Reads the manifest from a cluster. What cannot be read fails the backup, unless it is skipped.
 
+use std::collections::BTreeSet;
+
+use clap::ValueEnum;
 use futures::{StreamExt, TryStreamExt};
 use ottla_client::admin::{
     ConfigEntry, ConfigResource, ConfigSource, GroupListing, Job, SHARE_GROUP,
@@ -12,6 +15,7 @@ use ottla_protocol::extensions::job_definition::{
     PartFormat,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
+use ottla_protocol::extensions::state::StateKind;
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::manifest::{
@@ -54,19 +58,12 @@ pub(super) async fn collect(
             ..BackedUpTopic::default()
         }));
     manifest.topic_defaults = topic_defaults(client, &manifest.topics).await?;
-    let parts = [
-        (BackupPart::Groups, "groups"),
-        (BackupPart::Acls, "acls"),
-        (BackupPart::Users, "users"),
-        (BackupPart::Quotas, "quotas"),
-        (BackupPart::Configs, "configs"),
-    ];
-    for (part, name) in parts
-        .into_iter()
-        .filter(|(part, _)| !skipped.contains(part))
-    {
+    let parts = BTreeSet::from_iter(StateKind::ALL.into_iter().filter_map(BackupPart::of));
+    for part in parts.into_iter().filter(|it| !skipped.contains(it)) {
         let added = add(client, part, &owned, &mut manifest).await;
         added.map_err(|error| {
+            let value = part.to_possible_value().expect("no part is hidden");
+            let name = value.get_name();
             CommandError::failed(format!(
                 "{error}; use --skip {name} to omit this part of the backup"
             ))

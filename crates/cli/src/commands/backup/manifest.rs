@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use clap::ValueEnum;
 use ottla_client::admin::Job;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::state::StateKind;
 use serde::{Deserialize, Serialize};
 
 use crate::quantities::counted;
@@ -99,7 +100,7 @@ pub(in crate::commands) struct BackedUpQuotas {
 }
 
 /// What a backup or a restore can leave out.
-#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, ValueEnum)]
 pub(in crate::commands) enum BackupPart {
     /// Consumer group and share group offsets
     Groups,
@@ -115,6 +116,26 @@ pub(in crate::commands) enum BackupPart {
 }
 
 impl BackupPart {
+    /// The part with which a kind of state is backed up and restored, if it can be left out.
+    pub(in crate::commands) fn of(kind: StateKind) -> Option<BackupPart> {
+        match kind {
+            StateKind::Offsets => Some(BackupPart::Groups),
+            StateKind::Acls => Some(BackupPart::Acls),
+            StateKind::Users => Some(BackupPart::Users),
+            StateKind::Quotas => Some(BackupPart::Quotas),
+            StateKind::Schemas => Some(BackupPart::Schemas),
+            StateKind::Tenants
+            | StateKind::BrokerDefaults
+            | StateKind::TopicRules
+            | StateKind::GroupConfigs
+            | StateKind::Jobs => Some(BackupPart::Configs),
+            // The options for topics and records choose these.
+            StateKind::Topics | StateKind::Records => None,
+            // A backup never has these.
+            StateKind::DelegationTokens | StateKind::JobSecrets | StateKind::Links => None,
+        }
+    }
+
     /// What is left out: with chosen topics, also everything that belongs to the whole cluster.
     pub(in crate::commands) fn skipped(skip: &[BackupPart], topics: &[String]) -> Vec<BackupPart> {
         let all = BackupPart::value_variants().iter().copied();
