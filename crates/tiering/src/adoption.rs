@@ -13,7 +13,7 @@ use ottla_replication::Partition;
 use ottla_storage::{RemoteChange, RemoteEdit, RemoteSegment};
 use tokio::time::timeout;
 
-use crate::backup::BackupDirectory;
+use crate::backup::{BackupDirectory, LogHistory};
 use crate::layout::{StoredName, VERSIONS_PER_RESTORE, generation, segment_key};
 use crate::leader::COMMIT_TIMEOUT;
 use crate::manifest::{list, read_manifest};
@@ -69,7 +69,9 @@ pub async fn check_backup(store: &Store, partition: &Partition) -> io::Result<Se
         }
         Ok(None) => return Ok(check),
     };
-    if !partition.is_half_restored() && !newest.is_continued_by(partition).await? {
+    if !partition.is_half_restored()
+        && newest.compare_with(partition).await? == LogHistory::Different
+    {
         check.newer_end = Some(newest.end);
     }
     let mut manifests = Vec::new();

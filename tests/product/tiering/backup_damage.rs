@@ -1,6 +1,7 @@
 //! Backups whose objects are lost or damaged, and logs that have lost what their backups have.
 
 use std::fs;
+use std::ops::Range;
 use std::path::Path;
 
 use ottla_tests::{BrokerProcess, Suite};
@@ -27,6 +28,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "a_log_that_has_lost_records_does_not_replace_its_backup",
         kept,
+    );
+    suite.standalone(
+        "a_batch_that_spans_the_end_of_a_backup_does_not_continue_it",
+        spanning,
     );
 }
 
@@ -139,24 +144,47 @@ fn waiting() {
     TestTopic::existing(&broker.bootstrap(), "found").expect(0..300);
 }
 
-/// The broker goes back to an older copy of its disk, and writes other records at the offsets of the lost ones.
-fn kept() {
-    let (store, copy) = (
-        DirectoryStore::new(),
-        tempfile::tempdir().expect("there is room"),
-    );
-    let mut broker = start(on_demand(&store));
-    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
-    topic.produce(0..100);
+/// Writes records to topic `t` and backs them up. The broker then goes back to an earlier copy of its disk.
+fn back_up_and_lose(broker: &mut BrokerProcess, records: Range<i64>) {
+    let copy = tempfile::tempdir().expect("there is room");
     broker.terminate().expect("it stops");
     copy_directory(&broker.data_directory(), copy.path());
     broker.start_again().expect("it starts");
-    topic.produce(100..200);
-    run(&broker, "store backup");
+    TestTopic::existing(&broker.bootstrap(), "t").produce(records);
+    run(broker, "store backup");
     broker.terminate().expect("it stops");
     fs::remove_dir_all(broker.data_directory()).expect("it is there");
     copy_directory(copy.path(), &broker.data_directory());
     broker.start_again().expect("it starts");
+}
+
+fn spanning() {
+    let store = DirectoryStore::new();
+    let mut broker = start(on_demand(&store));
+    let at = broker.bootstrap();
+    TestTopic::create(&at, "t", "-c retention.ms=-1").produce(0..50);
+    back_up_and_lose(&mut broker, 50..55);
+    // One batch, with the same leader epoch as the lost one.
+    TestTopic::existing(&at, "t").produce(1_000..1_010);
+    ottla_line(&broker, "store adopt --yes")
+        .fail()
+        .expect_text("t-0: the store ends at offset 55");
+    run(&broker, "store adopt --yes --accept-loss");
+    run(&broker, "store backup");
+    offline(&["dump", &store.url(), "--records"]).succeed();
+    run(&broker, "store restore-topic t --as newest --yes");
+    TestTopic::existing(&at, "newest").expect((0..50).chain(1_000..1_010));
+    run(&broker, "store restore-topic t --as earlier --yes --kept");
+    TestTopic::existing(&at, "earlier").expect(0..55);
+}
+
+/// The broker writes other records at the offsets of the lost ones.
+fn kept() {
+    let store = DirectoryStore::new();
+    let mut broker = start(on_demand(&store));
+    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
+    topic.produce(0..100);
+    back_up_and_lose(&mut broker, 100..200);
     TestTopic::existing(&topic.at, "t").produce(1_000..1_100);
     ottla_line(&broker, "store adopt --yes")
         .fail()

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -20,7 +21,7 @@ use super::directory::{BackupDirectory, read_again};
 use super::manifest::BackupManifest;
 use super::restore_plan::read_index;
 use crate::layout::backup_segment_key;
-use crate::object::CHUNK_BYTES;
+use crate::object::{CHUNK_BYTES, ObjectIndex};
 use crate::store::Store;
 use crate::throttle::Throttle;
 
@@ -98,7 +99,7 @@ impl BackupLoader {
         for segment in Vec::from_iter(plan.objects.iter().filter(is_wanted)) {
             let key = &backup_segment_key(segment.object, number);
             let index = read_index(&self.store, key, segment).await?;
-            let aborted = AbortedBatches::new(&index.aborted);
+            let reader = ObjectBatches::new(&index, segment, plan.start);
             let chunks = index.chunks_from(appender.end.max(plan.start)).to_vec();
             let downloads = stream::iter(chunks).map(|chunk| async move {
                 self.throttle.take(chunk.size_bytes as usize).await;
@@ -106,7 +107,7 @@ impl BackupLoader {
             });
             let mut downloads = downloads.buffered(DOWNLOADS_AT_ONCE);
             while let Some(bytes) = downloads.next().await {
-                let batches = batches_to_append(bytes?, &aborted, plan.start, appender.end);
+                let batches = reader.to_append(bytes?, appender.end);
                 appender
                     .append(batches.ok_or_else(|| self.store.corrupt(key))?)
                     .await?;
@@ -116,56 +117,67 @@ impl BackupLoader {
     }
 }
 
-/// The aborted transactions of an object, by producer and first offset.
-struct AbortedBatches(BTreeMap<(i64, Offset), CompletedTransaction>);
-
-impl AbortedBatches {
-    fn new(transactions: &[CompletedTransaction]) -> AbortedBatches {
-        AbortedBatches(
-            transactions
-                .iter()
-                .map(|it| ((it.producer_id, it.first_offset), *it))
-                .collect(),
-        )
-    }
-
-    fn contains(&self, header: &BatchHeader) -> bool {
-        let begun = self
-            .0
-            .range(..=(header.producer_id, header.base_offset))
-            .next_back();
-        header.attributes.is_transactional() && begun.is_some_and(|(_, it)| it.contains(header))
-    }
+/// What a restore makes of the batches of one object. Whatever says that a backup can be restored asks it too.
+pub struct ObjectBatches {
+    /// By producer and first offset.
+    aborted: BTreeMap<(i64, Offset), CompletedTransaction>,
+    /// The offsets that the manifest gives the object.
+    offsets: Range<Offset>,
+    /// The start of the backup.
+    start: Offset,
 }
 
-/// The batches of a chunk that continue a log which ends at `end`. `None` if they do not fit it.
-fn batches_to_append(
-    chunk: Bytes,
-    aborted: &AbortedBatches,
-    start: Offset,
-    mut end: Offset,
-) -> Option<Vec<Batch>> {
-    let mut batches = Vec::new();
-    for batch in Batches(chunk) {
-        let batch = batch.ok()?;
-        let header = batch.header;
-        let has_records = header.record_count > 0
-            && !header.attributes.is_control()
-            && !aborted.contains(&header);
-        if !has_records || header.next_offset() <= start.max(end) {
-            continue;
-        } else if header.base_offset < end {
-            return None;
+impl ObjectBatches {
+    pub fn new(index: &ObjectIndex, segment: &RemoteSegment, start: Offset) -> ObjectBatches {
+        let aborted = index.aborted.iter();
+        ObjectBatches {
+            aborted: aborted
+                .map(|it| ((it.producer_id, it.first_offset), *it))
+                .collect(),
+            offsets: segment.object.base_offset..segment.next_offset,
+            start,
         }
-        fill_hole(&mut end, header.base_offset, &mut batches).ok()?;
-        end = header.next_offset();
-        batches.push(if header.has_producer() {
-            for_restore(batch)
-        } else {
-            batch
-        });
     }
-    Some(batches)
+
+    /// Whether a restore accepts a chunk of the object.
+    pub fn accepts(&self, chunk: Bytes) -> bool {
+        self.to_append(chunk, self.offsets.start).is_some()
+    }
+
+    /// The batches of a chunk that continue a log which ends at `end`. `None` if they do not fit it, or the manifest.
+    fn to_append(&self, chunk: Bytes, mut end: Offset) -> Option<Vec<Batch>> {
+        let mut batches = Vec::new();
+        for batch in Batches(chunk) {
+            let batch = batch.ok()?;
+            let header = batch.header;
+            let has_records = header.record_count > 0
+                && !header.attributes.is_control()
+                && !self.is_aborted(&header);
+            if !has_records || header.next_offset() <= self.start.max(end) {
+                continue;
+            } else if header.base_offset < end.max(self.offsets.start)
+                || header.next_offset() > self.offsets.end
+            {
+                return None;
+            }
+            fill_hole(&mut end, header.base_offset, &mut batches).ok()?;
+            end = header.next_offset();
+            batches.push(if header.has_producer() {
+                for_restore(batch)
+            } else {
+                batch
+            });
+        }
+        Some(batches)
+    }
+
+    fn is_aborted(&self, header: &BatchHeader) -> bool {
+        let mut begun = self
+            .aborted
+            .range(..=(header.producer_id, header.base_offset));
+        header.attributes.is_transactional()
+            && begun.next_back().is_some_and(|(_, it)| it.contains(header))
+    }
 }
 
 struct Appender<'a> {
@@ -262,6 +274,10 @@ mod tests {
 
     /// Returns the base offset and the number of records of each batch.
     fn appended(start: i64, end: i64) -> Option<Vec<(i64, i32)>> {
+        appended_of(0..11, start, end)
+    }
+
+    fn appended_of(offsets: Range<i64>, start: i64, end: i64) -> Option<Vec<(i64, i32)>> {
         let mut marker = EndTransactionMarker {
             commits: false,
             coordinator_epoch: LeaderEpoch(0),
@@ -275,12 +291,12 @@ mod tests {
             marker_offset: Offset(6),
         };
         let chunk = Bytes::from_iter(batches.iter().flat_map(Batch::to_bytes));
-        let appended = batches_to_append(
-            chunk,
-            &AbortedBatches::new(&[aborted]),
-            Offset(start),
-            Offset(end),
-        )?;
+        let object = ObjectBatches {
+            aborted: [((1, Offset(2)), aborted)].into(),
+            offsets: Offset(offsets.start)..Offset(offsets.end),
+            start: Offset(start),
+        };
+        let appended = object.to_append(chunk, Offset(end))?;
         assert!(
             appended
                 .iter()
@@ -307,5 +323,13 @@ mod tests {
         assert_eq!(appended(5, 0), Some(vec![(0, 0), (4, 2), (6, 0), (9, 2)]));
         assert_eq!(appended(0, 6), Some(vec![(6, 0), (9, 2)]));
         assert_eq!(appended(0, 5), None);
+    }
+
+    #[test]
+    fn a_batch_must_lie_within_the_offsets_of_its_object() {
+        assert_eq!(
+            [appended_of(1..11, 0, 0), appended_of(0..10, 0, 0)],
+            [None, None]
+        );
     }
 }

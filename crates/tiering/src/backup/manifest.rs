@@ -3,7 +3,7 @@
 //! | field | bytes |
 //! |---|---|
 //! | a segment snapshot with the start, the end and the objects; the version of its list is the manifest's number | 4 + its size |
-//! | the leader epoch of the last offset; whether the checksum of the last batch is known; that checksum | 4, 1, 4 |
+//! | the leader epoch of the last offset; whether the last batch is as it was written; its checksum | 4, 1, 4 |
 //! | the time of the manifest and that of the full copy, in ms | 8, 8 |
 //! | `exact_from` and `compacted_to` | 8, 8 |
 //! | whether it is the plan of a restore | 1 |
@@ -48,13 +48,31 @@ pub struct BackupManifest {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct LastBatch {
     pub(super) epoch: LeaderEpoch,
-    /// `None` if compaction has changed or removed the batch.
-    pub(super) crc: Option<u32>,
+    /// 0 if the log no longer has the batch.
+    pub(super) crc: u32,
+    /// Otherwise compaction may have changed or removed the batch.
+    pub(super) is_original: bool,
+}
+
+/// How the records of a log compare with those of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogHistory {
+    /// The log has all records of the backup, except those that it has deleted or compacted.
+    Same,
+    Different,
+    /// Compaction has removed the evidence.
+    Unknown,
 }
 
 impl LastBatch {
-    pub(super) fn matches(self, other: LastBatch) -> bool {
-        self.epoch == other.epoch && self.crc.zip(other.crc).is_none_or(|(one, two)| one == two)
+    /// Equal epochs prove nothing, because a cluster that starts from old log directories uses its epochs again.
+    pub(super) fn compare(self, other: LastBatch) -> LogHistory {
+        match () {
+            () if self.epoch != other.epoch => LogHistory::Different,
+            () if self.crc == other.crc => LogHistory::Same,
+            () if self.is_original && other.is_original => LogHistory::Different,
+            () => LogHistory::Unknown,
+        }
     }
 }
 
@@ -83,8 +101,8 @@ impl BackupManifest {
         let mut body = BytesMut::new();
         put_bytes(&mut body, &outline.encode());
         body.put_i32(self.last_batch.epoch.0);
-        body.put_u8(self.last_batch.crc.is_some().into());
-        body.put_u32(self.last_batch.crc.unwrap_or(0));
+        body.put_u8(self.last_batch.is_original.into());
+        body.put_u32(self.last_batch.crc);
         for number in [
             self.time_ms,
             self.full_copy_ms,
@@ -101,15 +119,15 @@ impl BackupManifest {
     pub fn decode(bytes: &[u8]) -> Result<BackupManifest, MalformedData> {
         let from = &mut decode_envelope(MAGIC, VERSION, bytes)?;
         let outline = SegmentSnapshot::decode(&get_bytes(from)?).map_err(|_| MalformedData)?;
-        let (epoch, has_crc, crc) = (from.try_get_i32()?, from.try_get_u8()?, from.try_get_u32()?);
         let manifest = BackupManifest {
             number: outline.remote.version,
             start: outline.log_start_offset,
             end: outline.next_offset,
             objects: outline.remote.segments.clone(),
             last_batch: LastBatch {
-                epoch: LeaderEpoch(epoch),
-                crc: (has_crc != 0).then_some(crc),
+                epoch: LeaderEpoch(from.try_get_i32()?),
+                is_original: from.try_get_u8()? != 0,
+                crc: from.try_get_u32()?,
             },
             time_ms: from.try_get_i64()?,
             full_copy_ms: from.try_get_i64()?,
@@ -175,7 +193,8 @@ pub(super) mod tests {
             start: Offset(3),
             last_batch: LastBatch {
                 epoch: LeaderEpoch(4),
-                crc: Some(0),
+                crc: 9,
+                is_original: true,
             },
             time_ms: 5,
             full_copy_ms: 6,
@@ -209,18 +228,22 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_compacted_last_batch_is_compared_by_its_epoch_alone() {
-        let batch = |epoch, crc| LastBatch {
+    fn only_equal_checksums_prove_the_same_history() {
+        let batch = |epoch, crc, is_original| LastBatch {
             epoch: LeaderEpoch(epoch),
             crc,
+            is_original,
         };
-        assert!(
-            batch(1, Some(5)).matches(batch(1, Some(5)))
-                && batch(1, Some(5)).matches(batch(1, None))
-        );
-        assert!(
-            !batch(1, Some(5)).matches(batch(1, Some(6)))
-                && !batch(1, None).matches(batch(2, None))
-        );
+        for (other, expected) in [
+            (batch(1, 5, true), LogHistory::Same),
+            (batch(1, 6, true), LogHistory::Different),
+            (batch(2, 5, true), LogHistory::Different),
+            (batch(1, 6, false), LogHistory::Unknown),
+            (batch(1, 0, false), LogHistory::Unknown),
+        ] {
+            assert_eq!(batch(1, 5, true).compare(other), expected, "{other:?}");
+        }
+        let compacted = batch(1, 6, false);
+        assert_eq!(compacted.compare(compacted), LogHistory::Same);
     }
 }

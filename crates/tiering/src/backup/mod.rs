@@ -22,7 +22,7 @@ mod writer;
 
 pub use cleanup::{StoredBackupTopic, list_topics};
 pub use directory::BackupDirectory;
-pub use loader::BackupLoader;
-pub use manifest::BackupManifest;
+pub use loader::{BackupLoader, ObjectBatches};
+pub use manifest::{BackupManifest, LogHistory};
 pub use restore_plan::DamagedObject;
 pub use writer::{BackupProgress, BackupRules};

@@ -8,6 +8,7 @@ use ottla_protocol::Offset;
 use ottla_storage::{LogId, LogIndex, RemoteSegment, SegmentSnapshot};
 
 use super::directory::{BackupDirectory, read_again};
+use super::loader::ObjectBatches;
 use super::manifest::BackupManifest;
 use crate::layout::{VERSIONS_PER_RESTORE, backup_segment_key, generation};
 use crate::object::ObjectIndex;
@@ -32,7 +33,10 @@ impl BackupManifest {
     ) -> io::Result<Vec<DamagedObject>> {
         let checks = stream::iter(self.objects.clone()).map(|segment| async move {
             let key = backup_segment_key(segment.object, partition);
-            match check_object(store, &key, &segment, reads_records).await {
+            match self
+                .check_object(store, &key, &segment, reads_records)
+                .await
+            {
                 Err(error)
                     if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) =>
                 {
@@ -45,6 +49,23 @@ impl BackupManifest {
             }
         });
         checks.buffered(CHECKS_AT_ONCE).try_concat().await
+    }
+
+    async fn check_object(
+        &self,
+        store: &Store,
+        key: &str,
+        segment: &RemoteSegment,
+        reads_records: bool,
+    ) -> io::Result<()> {
+        let index = read_index(store, key, segment).await?;
+        let batches = ObjectBatches::new(&index, segment, self.start);
+        for chunk in index.chunks.into_iter().filter(|_| reads_records) {
+            if !batches.accepts(read_again(|| chunk.download(store, key)).await?) {
+                return Err(store.corrupt(key));
+            }
+        }
+        Ok(())
     }
 
     /// Lets the backup end before an object. It becomes empty if the rest is not a state that the partition had.
@@ -108,19 +129,6 @@ impl BackupManifest {
         }));
         Arc::make_mut(&mut outline.remote).segments.clear();
     }
-}
-
-async fn check_object(
-    store: &Store,
-    key: &str,
-    segment: &RemoteSegment,
-    reads_records: bool,
-) -> io::Result<()> {
-    let index = read_index(store, key, segment).await?;
-    for chunk in index.chunks.into_iter().filter(|_| reads_records) {
-        read_again(|| chunk.download(store, key)).await?;
-    }
-    Ok(())
 }
 
 /// # Errors

@@ -17,7 +17,7 @@ use ottla_storage::{CompactionPause, ObjectId, ReadError, RemoteSegment};
 use tokio::time::sleep;
 
 use super::directory::BackupDirectory;
-use super::manifest::{BackupManifest, LastBatch};
+use super::manifest::{BackupManifest, LastBatch, LogHistory};
 use super::next_step::{BackupStep, LogFacts, next_step};
 use crate::copy::{CopiedObject, ObjectContent};
 use crate::layout::backup_segment_key;
@@ -145,7 +145,7 @@ impl Copier {
             None => self.full_copy(partition, &manifest).await?,
         };
         (next.number, next.is_restore_plan) = (manifest.number + 1, false);
-        next.last_batch = last_batch(partition, next.end).await?;
+        next.last_batch = last_batch(partition, next.end).await?.unwrap_or_default();
         let _turn = self.turn(partition, progress.epoch).await?;
         directory.create(&self.store, &next).await?;
         if manifest.objects.iter().any(|it| {
@@ -271,7 +271,7 @@ impl Copier {
             }
         };
         let log = self.log_facts(partition).await?;
-        let first = batch_at(partition, log.start, log.stable_end).await?;
+        let first = batch_at(partition, log.start..log.stable_end).await?;
         let kind = UploadKind::FullCopy {
             first_batch: first.map_or(log.start, |it| it.base_offset.min(log.start)),
             pause: pause.as_ref(),
@@ -387,7 +387,8 @@ async fn examine(store: &Store, partition: &Partition) -> io::Result<Baseline> {
         }
         Err(error) => return Err(error),
     };
-    if !manifest.is_continued_by(partition).await? {
+    let history = manifest.compare_with(partition).await?;
+    if history == LogHistory::Different {
         tracing::warn!(
             partition = %partition.log().name(), backup_end = manifest.end.0,
             "The partition's backup has records that its log lacks, so it is kept beside a new full copy; restore it \
@@ -400,10 +401,11 @@ async fn examine(store: &Store, partition: &Partition) -> io::Result<Baseline> {
         });
     }
     // A topic that was restored from another one needs objects of its own.
-    let is_continued = manifest
-        .objects
-        .iter()
-        .all(|it| it.object.topic_id == directory.topic_id);
+    let is_continued = history == LogHistory::Same
+        && manifest
+            .objects
+            .iter()
+            .all(|it| it.object.topic_id == directory.topic_id);
     Ok(Baseline {
         manifest,
         is_continued,
@@ -411,51 +413,56 @@ async fn examine(store: &Store, partition: &Partition) -> io::Result<Baseline> {
 }
 
 impl BackupManifest {
-    /// Whether the log of a leader has all records of the manifest, except those that it has deleted or compacted. Read
-    /// the manifest before the call.
-    pub async fn is_continued_by(&self, partition: &Partition) -> io::Result<bool> {
+    /// Compares the manifest with the log of a leader. Read the manifest before the call.
+    pub async fn compare_with(&self, partition: &Partition) -> io::Result<LogHistory> {
         // A later leader may have written the manifest.
         if !partition.confirm_leadership().await {
             return Err(interrupted());
         }
         let marks = partition.watermarks();
         Ok(match () {
-            () if self.end <= marks.log_start_offset => true,
-            () if self.end > marks.high_watermark => false,
-            () if self.is_restore_plan => true,
-            () => self
-                .last_batch
-                .matches(last_batch(partition, self.end).await?),
+            () if self.end <= marks.log_start_offset => LogHistory::Same,
+            () if self.end > marks.high_watermark => LogHistory::Different,
+            () => match last_batch(partition, self.end).await? {
+                None => LogHistory::Different,
+                Some(_) if self.is_restore_plan => LogHistory::Same,
+                Some(found) => self.last_batch.compare(found),
+            },
         })
     }
 }
 
-async fn last_batch(partition: &Partition, end: Offset) -> io::Result<LastBatch> {
-    if end <= partition.watermarks().log_start_offset {
-        return Ok(LastBatch::default());
+/// Describes the batch before an offset. `None` if the offset is in the middle of a batch, where no backup of this log ends.
+async fn last_batch(partition: &Partition, end: Offset) -> io::Result<Option<LastBatch>> {
+    let marks = partition.watermarks();
+    if end <= marks.log_start_offset {
+        return Ok(Some(LastBatch::default()));
     }
     // If retention passes the offset before the batch is read, the read fails.
     let epoch = partition.log().epoch_for_offset(end - 1);
-    let is_unchanged = |header: &BatchHeader| {
-        header.next_offset() == end
-            && i64::from(header.record_count) == end - header.base_offset
-            && !header.attributes.has_delete_horizon()
-    };
-    let header = batch_at(partition, end - 1, end).await?;
-    Ok(LastBatch {
-        epoch,
-        crc: header.filter(is_unchanged).map(|it| it.crc),
+    let header = batch_at(partition, end - 1..marks.high_watermark).await?;
+    Ok(match header.filter(|it| it.base_offset < end) {
+        Some(header) if header.next_offset() > end => None,
+        Some(header) => Some(LastBatch {
+            epoch,
+            crc: header.crc,
+            is_original: i64::from(header.record_count) == end - header.base_offset
+                && !header.attributes.has_delete_horizon(),
+        }),
+        None => Some(LastBatch {
+            epoch,
+            ..LastBatch::default()
+        }),
     })
 }
 
-/// The header of the first batch that ends after `offset`, and at or before `end`.
+/// The header of the first batch that ends after the start of these offsets, and not after their end.
 async fn batch_at(
     partition: &Partition,
-    offset: Offset,
-    end: Offset,
+    offsets: Range<Offset>,
 ) -> io::Result<Option<BatchHeader>> {
     let log = partition.log().clone();
-    match blocking(move || log.read(offset, 1, true, end)).await? {
+    match blocking(move || log.read(offsets.start, 1, true, offsets.end)).await? {
         Ok(read) => Ok(read
             .slices
             .first()

@@ -7,11 +7,11 @@ use ottla_broker_state::tiering::{SavedRound, read_metadata, stored_partition, t
 use ottla_client::text::timestamps::format_timestamp;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_platform::clock;
-use ottla_protocol::TopicId;
 use ottla_protocol::records::Batches;
+use ottla_protocol::{Offset, TopicId};
 use ottla_storage::RemoteSegment;
 use ottla_storage::inspect::FoundFrame;
-use ottla_tiering::backup::{BackupDirectory, BackupManifest, list_topics};
+use ottla_tiering::backup::{BackupDirectory, BackupManifest, ObjectBatches, list_topics};
 use ottla_tiering::layout::{
     BACKUP_OFFSETS, ROOT, backup_segment_key, segment_key, topic_directory,
 };
@@ -131,7 +131,7 @@ impl DumpSession<'_> {
         });
         self.print(&line, &object)?;
         let key_of = |segment: &RemoteSegment| segment_key(segment.object, partition);
-        self.remote_segments(store, &name, &log.manifest.remote.segments, key_of)
+        self.remote_segments(store, &name, &log.manifest.remote.segments, key_of, None)
             .await
     }
 
@@ -222,7 +222,7 @@ impl DumpSession<'_> {
             &object,
         )?;
         let key_of = |segment: &RemoteSegment| backup_segment_key(segment.object, partition);
-        self.remote_segments(store, name, &manifest.objects, key_of)
+        self.remote_segments(store, name, &manifest.objects, key_of, Some(start))
             .await
     }
 
@@ -232,10 +232,11 @@ impl DumpSession<'_> {
         name: &str,
         segments: &[RemoteSegment],
         key_of: impl Fn(&RemoteSegment) -> String,
+        backup_start: Option<Offset>,
     ) -> Result<(), CommandError> {
         for segment in segments {
             if let Err(error) = self
-                .remote_segment(store, name, &key_of(segment), segment)
+                .remote_segment(store, name, &key_of(segment), segment, backup_start)
                 .await?
             {
                 self.report_corrupt(name, &error.to_string());
@@ -244,13 +245,14 @@ impl DumpSession<'_> {
         Ok(())
     }
 
-    /// The inner error is the object's.
+    /// The inner error is the object's. `backup_start` is the start of its backup, if it belongs to one.
     async fn remote_segment(
         &mut self,
         store: &Store,
         name: &str,
         key: &str,
         segment: &RemoteSegment,
+        backup_start: Option<Offset>,
     ) -> Result<io::Result<()>, CommandError> {
         let base = segment.object.base_offset;
         let RemoteSegment {
@@ -264,15 +266,25 @@ impl DumpSession<'_> {
             format_timestamp(newest_ms)
         );
         self.print(&line, &json!({"object": key, "start_offset": base, "end_offset": next_offset, "bytes": size_bytes, "newest_ms": newest_ms}))?;
-        let chunks = match ObjectIndex::download(store, key, segment).await {
-            Ok(index) if self.dump.records => index.chunks,
+        let index = match ObjectIndex::download(store, key, segment).await {
+            Ok(index) if self.dump.records => index,
             checked => return Ok(checked.map(drop)),
         };
-        for chunk in chunks {
+        let restored = backup_start.map(|start| ObjectBatches::new(&index, segment, start));
+        for chunk in index.chunks {
             let (mut position, bytes) = match chunk.download(store, key).await {
                 Ok(bytes) => (chunk.position, bytes),
                 Err(error) => return Ok(Err(error)),
             };
+            if restored
+                .as_ref()
+                .is_some_and(|it| !it.accepts(bytes.clone()))
+            {
+                return Ok(Err(io::Error::other(format!(
+                    "{key} cannot be restored, because its records overlap those of another object; remove it \
+                     from the store, and run `ottla store backup`"
+                ))));
+            }
             for batch in Batches(bytes)
                 .flatten()
                 .take_while(|it| it.header.next_offset() <= next_offset)
