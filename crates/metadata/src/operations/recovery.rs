@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::jobs::forwarding_group;
 use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,9 @@ use uuid::Uuid;
 
 use super::MetadataError;
 use super::replicas::record;
+use super::tiering::pause_record;
 use super::witnesses::has_place_for;
+use crate::config::forwarding_targets;
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
 use crate::placement::directory_for;
 use crate::record::{
@@ -187,7 +190,7 @@ fn place_empty_replica(partition: &mut PartitionRegistration, broker: &BrokerReg
 }
 
 /// Gives a copy of a cluster its own ID. All brokers are fenced until their copies register, so that no client is sent
-/// to an original.
+/// to an original. All jobs are paused, because they would call the original's endpoints and write to its tables.
 pub(super) fn records_of_copy(
     image: &MetadataImage,
     cluster_id: String,
@@ -202,7 +205,18 @@ pub(super) fn records_of_copy(
         next_group_id: None,
     });
     let fenced = image.brokers().map(fence);
-    [copied, renamed].into_iter().chain(fenced).collect()
+    let waiting = image
+        .job_topics()
+        .filter(|it| forwarding_targets(&it.configs).next().is_some());
+    let jobs = image
+        .defined_jobs()
+        .map(|(group, _)| group.to_owned())
+        .chain(waiting.map(|it| forwarding_group(&it.name)));
+    [copied, renamed]
+        .into_iter()
+        .chain(fenced)
+        .chain(jobs.map(pause_record))
+        .collect()
 }
 
 fn fence(broker: &Arc<BrokerRegistration>) -> MetadataRecord {

@@ -167,13 +167,17 @@ fn job_pause(topic: &TopicSpec) -> Option<MetadataRecord> {
     let is_target = |(name, value): &(String, Option<String>)| {
         name == FORWARD_TO && value.as_ref().is_some_and(|it| !it.trim().is_empty())
     };
-    topic.configs.iter().any(is_target).then(|| {
-        MetadataRecord::Config(ConfigRecord {
-            resource_type: ResourceType::Group.code(),
-            resource_name: forwarding_group(&topic.name),
-            name: PAUSED.to_owned(),
-            value: Some(true.to_string()),
-        })
+    let is_waiting = topic.configs.iter().any(is_target);
+    is_waiting.then(|| pause_record(forwarding_group(&topic.name)))
+}
+
+/// Pauses the job that uses this group.
+pub(super) fn pause_record(group: String) -> MetadataRecord {
+    MetadataRecord::Config(ConfigRecord {
+        resource_type: ResourceType::Group.code(),
+        resource_name: group,
+        name: PAUSED.to_owned(),
+        value: Some(true.to_string()),
     })
 }
 
