@@ -1,4 +1,6 @@
 //! MinIO on the loopback address, behind a proxy that injects faults and counts requests.
+//!
+//! Like a real store, the proxy is some way off, and throttles a few requests.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -18,13 +20,17 @@ pub const URL: &str = "s3://bucket/some/prefix";
 const KEY: &str = "tester";
 pub const SECRET: &str = "only-for-this-test";
 const DELAY: Duration = Duration::from_secs(3);
+const LATENCY: Duration = Duration::from_millis(25);
+const THROTTLED_PERCENT: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreFault {
     Slow,
     Down,
-    /// 503.
+    /// 500.
     Unavailable,
+    /// 503 or 429.
+    Throttled,
     /// 403.
     Denied,
     /// The request is carried out.
@@ -35,10 +41,11 @@ pub enum StoreFault {
 }
 
 impl StoreFault {
-    pub const ALL: [StoreFault; 8] = [
+    pub const ALL: [StoreFault; 9] = [
         Self::Slow,
         Self::Down,
         Self::Unavailable,
+        Self::Throttled,
         Self::Denied,
         Self::AnswerLost,
         Self::FlippedUpload,
@@ -59,6 +66,8 @@ pub struct ProxyState {
     pub faulty_requests: u64,
     pub signed_requests: u64,
     pub uploaded_parts: u64,
+    /// The multipart uploads that were begun.
+    pub uploads: u64,
 }
 
 pub struct S3Server {
@@ -163,7 +172,18 @@ fn forward(mut client: &TcpStream, server: &str, state: &Mutex<ProxyState>) -> i
         state.faulty_requests += u64::from(fault.is_some());
         state.signed_requests += u64::from(head.contains("AWS4-HMAC-SHA256"));
         state.uploaded_parts += u64::from(line.contains("partNumber="));
-        fault.map(|it| it.0)
+        let usual = random
+            .chance(THROTTLED_PERCENT, 100)
+            .then_some(StoreFault::Throttled);
+        let fault = fault.map(|it| it.0).or(usual);
+        state.uploads += u64::from(line.contains("?uploads") && fault.is_none());
+        fault
+    };
+    std::thread::sleep(LATENCY);
+    let throttled = if random.chance(1, 2) {
+        "503 Slow Down"
+    } else {
+        "429 Too Many Requests"
     };
     let mut reject = |status| {
         write!(
@@ -178,7 +198,8 @@ fn forward(mut client: &TcpStream, server: &str, state: &Mutex<ProxyState>) -> i
     };
     match fault {
         Some(StoreFault::Down) => return Ok(()),
-        Some(StoreFault::Unavailable) => return reject("503 Slow Down"),
+        Some(StoreFault::Unavailable) => return reject("500 Internal Server Error"),
+        Some(StoreFault::Throttled) => return reject(throttled),
         Some(StoreFault::Denied) => return reject("403 Forbidden"),
         Some(StoreFault::Slow) => std::thread::sleep(DELAY),
         Some(StoreFault::FlippedUpload) => flip(&mut body),

@@ -3,7 +3,7 @@
 //!
 //! The modules, in reading order:
 //!
-//! - `store` accesses the object store through one of the `providers`.
+//! - `store` accesses the object store through one of the `providers`, whose `backoff` repeats throttled requests.
 //! - `layout` defines the names of objects, and `owner` records which cluster may write to the store.
 //! - `object` defines the format of an object.
 //! - `leader` does the work of a partition's leader, which uploads segments (`copy`, `upload_window`), writes
@@ -15,6 +15,8 @@
 //! - `reader` reads remote segments through the `cache`, and `timestamps` searches them by time.
 
 pub mod adoption;
+#[cfg(not(ottla_sim))]
+mod backoff;
 pub mod backup;
 mod cache;
 mod copy;

@@ -4,7 +4,6 @@ use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
@@ -17,6 +16,7 @@ use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt, PutMode, Retr
 use ottla_platform::disk::{Disk, RealDisk};
 use ottla_platform::work::blocking;
 
+use crate::backoff::{BackoffConnector, RETRY_TIME_MAX};
 use crate::store::{MultipartUpload, StoreProvider, StoreResult, printable};
 
 struct Provider {
@@ -33,7 +33,7 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
     // allows one retry of a request, such as one part of an upload, that has reached the library's timeout of 30 s.
     let retry = RetryConfig {
         max_retries: 2,
-        retry_timeout: Duration::from_secs(40),
+        retry_timeout: RETRY_TIME_MAX,
         ..RetryConfig::default()
     };
     if !bucket.is_empty() && rest.contains(['@', '?']) {
@@ -57,16 +57,19 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
             .with_disable_bulk_delete(true)
             .with_bucket_name(bucket)
             .with_retry(retry)
+            .with_http_connector(BackoffConnector)
             .build()
             .map(boxed),
         ("gs", false) => GoogleCloudStorageBuilder::from_env()
             .with_bucket_name(bucket)
             .with_retry(retry)
+            .with_http_connector(BackoffConnector)
             .build()
             .map(boxed),
         ("az", false) => MicrosoftAzureBuilder::from_env()
             .with_container_name(bucket)
             .with_retry(retry)
+            .with_http_connector(BackoffConnector)
             .build()
             .map(boxed),
         _ => {

@@ -38,6 +38,11 @@ pub(crate) fn add(suite: &mut Suite) {
         "tiered_in_s3_copying_continues_while_deletions_fail",
         failing_deletions,
     );
+    suite.standalone_needing(
+        &[MINIO],
+        "tiered_in_s3_a_throttled_part_is_repeated_within_its_upload",
+        throttled,
+    );
 }
 
 fn clients(_: &BrokerProcess) {
@@ -103,7 +108,10 @@ fn faults(_: &BrokerProcess) {
     let errors = || metric(&broker, "ottla_remote_errors_total").expect("a metric");
     server.proxy().only = ".segment";
     topic.produce(0..50);
-    for (copied, fault) in (0..).step_by(100).zip(StoreFault::ALL) {
+    let faults = StoreFault::ALL
+        .into_iter()
+        .filter(|it| *it != StoreFault::Throttled);
+    for (copied, fault) in (0..).step_by(100).zip(faults) {
         let before = errors();
         server.proxy().fault = Some((fault, 100));
         topic.produce(copied + 50..copied + 150);
@@ -169,4 +177,23 @@ fn failing_deletions(_: &BrokerProcess) {
     wait_for_finding(&broker, "store-errors", "cannot be deleted");
     topic.produce(1_050..1_250);
     topic.wait_for(OffsetSpec::EarliestLocal, 1_200);
+}
+
+fn throttled() {
+    let server = S3Server::start().expect("MinIO starts");
+    server.proxy().only = "partNumber=2";
+    server.proxy().fault = Some((StoreFault::Throttled, 100));
+    let broker =
+        BrokerProcess::start(BrokerKind::Ottla, server.broker_settings()).expect("it starts");
+    let options = format!("{TIERED} -c internal.segment.bytes=9000000");
+    TestTopic::create(&broker.bootstrap(), "t", &options).produce(0..9_000);
+    eventually("the part is throttled five times", || {
+        server.proxy().faulty_requests >= 5
+    });
+    server.proxy().fault = None;
+    eventually("the segment is copied", || {
+        local_bytes(&broker, "t") < 1_000_000
+    });
+    assert_eq!(server.proxy().uploads, 1);
+    assert_eq!(metric(&broker, "ottla_remote_errors_total"), Ok(0.0));
 }

@@ -192,7 +192,8 @@ impl TableFolder {
         }
         self.create(PROBE, Bytes::from_static(b"1")).await?;
         let is_replaced = self.create(PROBE, Bytes::from_static(b"2")).await?;
-        self.delete(PROBE).await?;
+        // A probe that stays is ignored, and serves the next check.
+        let _ = self.delete(PROBE).await;
         if is_replaced {
             return Err(CaptureError::NoConditionalWrites);
         }
