@@ -80,6 +80,22 @@ pub async fn create(store: &Store, owner: &Owner) -> io::Result<()> {
     }
 }
 
+/// Fails if the store replaces an object although the write's condition forbids that. The probe is the owner's own object,
+/// with the bytes that it has.
+pub async fn check_conditional_writes(store: &Store) -> io::Result<()> {
+    let owner = read(store).await?;
+    let owner =
+        owner.ok_or_else(|| io::Error::other("the object store no longer names its owner"))?;
+    match store.create(&key(owner.generation), owner.encode()).await {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        Err(error) => Err(error),
+        Ok(()) => Err(io::Error::other(
+            "the object store ignores conditional writes (If-None-Match), so two writers could overwrite each other's \
+             objects: use a store that supports them, or a proxy that passes them on",
+        )),
+    }
+}
+
 /// Deletes some of the generations that nobody reads any more.
 pub async fn delete_old(store: &Store) -> io::Result<()> {
     let mut old = generations(store).await?;

@@ -40,6 +40,11 @@ pub(crate) fn add(suite: &mut Suite) {
     );
     suite.standalone_needing(
         &[MINIO],
+        "tiered_in_s3_nothing_is_copied_to_a_store_that_ignores_conditions",
+        unconditional,
+    );
+    suite.standalone_needing(
+        &[MINIO],
         "tiered_in_s3_a_throttled_part_is_repeated_within_its_upload",
         throttled,
     );
@@ -196,4 +201,17 @@ fn throttled() {
     });
     assert_eq!(server.proxy().uploads, 1);
     assert_eq!(metric(&broker, "ottla_remote_errors_total"), Ok(0.0));
+}
+
+fn unconditional() {
+    let server = S3Server::start().expect("MinIO starts");
+    server.proxy().ignores_conditions = true;
+    let broker =
+        BrokerProcess::start(BrokerKind::Ottla, server.broker_settings()).expect("it starts");
+    let topic = TestTopic::create(&broker.bootstrap(), "t", TIERED);
+    topic.produce(0..150);
+    wait_for_finding(&broker, "store-unusable", "ignores conditional writes");
+    assert_eq!(metric(&broker, "ottla_remote_copied_bytes_total"), Ok(0.0));
+    server.proxy().ignores_conditions = false;
+    topic.wait_for(OffsetSpec::EarliestLocal, 100);
 }

@@ -56,6 +56,8 @@ pub(super) struct AccessKeeper<'a> {
     tiering: &'a TieredStorage,
     /// Whether this process is known to be part of the cluster that owns the store.
     is_confirmed: bool,
+    /// Whether this process has seen the store reject a conditional write.
+    is_probed: bool,
     /// Exists while this broker is the controller and waits for `v1/alive`.
     watch: Option<AliveWatch>,
     started_at: Instant,
@@ -68,6 +70,7 @@ impl<'a> AccessKeeper<'a> {
             broker,
             tiering,
             is_confirmed: false,
+            is_probed: false,
             watch: None,
             started_at: Instant::now(),
             advanced_at: Instant::now(),
@@ -78,7 +81,13 @@ impl<'a> AccessKeeper<'a> {
         let (broker, tiering) = (self.broker, self.tiering);
         let _writing = tiering.begin_write();
         let mut renewal = Ok(());
-        let access = Box::pin(self.check(&mut renewal)).await;
+        let mut access = Box::pin(self.check(&mut renewal)).await;
+        if !self.is_probed && matches!(access, Ok(StoreAccess::Writable)) {
+            access = owner::check_conditional_writes(&tiering.store)
+                .await
+                .and(access);
+            self.is_probed = access.is_ok();
+        }
         let was_writable = tiering.set_writable(matches!(access, Ok(StoreAccess::Writable)));
         match access {
             Ok(StoreAccess::Writable) if broker.metadata.is_controller() => {
