@@ -7,7 +7,7 @@
 //! - `layout` defines the names of objects, and `owner` records which cluster may write to the store.
 //! - `object` defines the format of an object.
 //! - `leader` does the work of a partition's leader, which uploads segments (`copy`, `upload_window`), writes
-//!   the `manifest`, and deletes objects that are no longer needed (`sweep`).
+//!   the `manifest`, and deletes objects that are no longer needed (`sweep`, `empty_directories`).
 //! - `stored_log` finds the segments of a partition for a restore, and `definitions` lists the topics that can be
 //!   restored one by one.
 //! - `adoption` and `prune` do what an operator asks for with `ottla store`.
@@ -21,6 +21,7 @@ pub mod backup;
 mod cache;
 mod copy;
 pub mod definitions;
+mod empty_directories;
 pub mod layout;
 mod leader;
 mod manifest;
@@ -37,6 +38,7 @@ mod throttle;
 mod timestamps;
 mod upload_window;
 
+pub use empty_directories::remove_empty_directories;
 pub use leader::{Copier, CopierSettings, LeaderProgress, TopicCatalog, TopicStatus};
 pub use manifest::read_manifest;
 pub use reader::RemoteReader;

@@ -9,6 +9,7 @@ use ottla_protocol::extensions::store_command::PrunedDirectory;
 use ottla_storage::RemoteList;
 use uuid::Uuid;
 
+use crate::empty_directories::remove_empty_directories;
 use crate::layout::{
     StoredName, backup_topic_directory, definition_key, generation, topic_directory,
 };
@@ -94,6 +95,9 @@ impl PruneCandidates {
 
 /// Deletes the definition of a topic that the cluster does not know, once the topic has no other objects.
 pub async fn delete_unused_definition(store: &Store, topic_id: Uuid) -> io::Result<()> {
+    for directory in [topic_directory(topic_id), backup_topic_directory(topic_id)] {
+        remove_empty_directories(store, &directory).await?;
+    }
     if store.list(&topic_directory(topic_id)).await?.is_empty()
         && store
             .list(&backup_topic_directory(topic_id))

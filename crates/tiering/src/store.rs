@@ -170,6 +170,12 @@ impl Store {
         }
     }
 
+    /// A failure does not count: most stores have no directories, and an empty one loses nothing.
+    pub(crate) async fn delete_directory(&self, directory: &str) {
+        count(&self.stats.requests, 1);
+        let _ = timeout(CALL_TIMEOUT, self.provider.delete(directory)).await;
+    }
+
     pub(crate) fn corrupt(&self, key: &str) -> io::Error {
         count(&self.stats.errors, 1);
         io::Error::new(

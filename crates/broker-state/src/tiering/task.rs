@@ -8,8 +8,10 @@ use std::time::Duration;
 use ottla_metadata::image::MetadataImage;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::TopicId;
+use ottla_tiering::layout::topic_directory;
 use ottla_tiering::{
     Copier, CopierSettings, LeaderProgress, StoreResult, TopicCatalog, TopicStatus, definitions,
+    remove_empty_directories,
 };
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
@@ -380,6 +382,7 @@ impl StoreTasks {
         };
         let unexplained = stored.iter().filter(|id| is_unknown(id) || is_untiered(id));
         self.tiering.problems.lock().unknown_topics = unexplained.copied().collect();
+        let with_directory = stored.clone();
         stored.extend(definitions.keys().copied().map(TopicId));
         let of_backups = backups::sweep_backups(self, copier, saved).await;
         let mut outcome =
@@ -391,6 +394,11 @@ impl StoreTasks {
                 let definition = definitions.remove(&id.0).unwrap_or_default();
                 let swept = copier.sweep_deleted_topic(id.0, &definition).await;
                 outcome = outcome.and(swept);
+                if with_directory.contains(&id) && self.may_write() {
+                    let directory = topic_directory(id.0);
+                    outcome = outcome
+                        .and(remove_empty_directories(&self.tiering.store, &directory).await);
+                }
             }
         }
         outcome

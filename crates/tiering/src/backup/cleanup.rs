@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use super::directory::BackupDirectory;
 use super::manifest::BackupManifest;
+use crate::empty_directories::remove_empty_directories;
 use crate::layout::{
     BACKUPS, StoredName, backup_segment_key, backup_topic_directory, marker_key, parse_marker,
 };
@@ -163,6 +164,9 @@ impl Copier {
                 return Ok(());
             }
             self.carry_out(plan(names, Offset::ZERO, now_ms, 0)).await?;
+        }
+        if self.catalog.may_write() {
+            remove_empty_directories(&self.store, &path).await?;
         }
         self.carry_out(stored.marker_deletions(topic_id)).await
     }
