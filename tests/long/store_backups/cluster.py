@@ -55,9 +55,12 @@ class Cluster:
             kill(broker)
             shutil.rmtree(self.lab.directory / f"broker-{index + 1}")
 
-    def restore(self) -> None:
+    def stored_id(self) -> str:
         dump = subprocess.run([self.lab.program, "dump", URL, "--json"], capture_output=True, text=True).stdout
-        self.start(f"ottla.remote.restore.cluster.id={json.loads(dump.splitlines()[0])['cluster_id']}")
+        return str(json.loads(dump.splitlines()[0])["cluster_id"])
+
+    def restore(self, lost_id: str | None = None) -> None:
+        self.start(f"ottla.remote.restore.cluster.id={lost_id or self.stored_id()}")
 
     def ottla(self, line: str) -> str:
         return self.lab.ottla(*line.split(), quiet=True)

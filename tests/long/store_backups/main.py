@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster
 from common.lab import Lab, check, say, uninterrupted_cleanup, until
+from proxy import SlowProxy
 
 ALL = "ottla.remote.backup=true"
 ON_DEMAND = "ottla.remote.backup.interval.ms=3600000"
@@ -146,7 +147,32 @@ def latency(lab: Lab) -> None:
     say(f"p99 over 10 s: {alone:.1f} ms alone, and {beside:.1f} ms beside a full copy of {backup.result():.0f} s; the ratio is {beside / alone:.2f}")
 
 
-CASES = [loss, overwrites, writes, memory, speed, latency]
+def topics(lab: Lab) -> None:
+    """Restores 1,000 small topics from a store with 30 ms of latency, which throttles 15% of the requests."""
+    # The new cluster waits for four of these intervals before it takes over the store.
+    cluster, count = Cluster(lab, ALL, ON_DEMAND, "remote.log.manager.task.interval.ms=2000"), 1000
+    names = [f"t{it}" for it in range(count)]
+    for first in range(0, count, 100):
+        cluster.ottla(f"topic create {' '.join(names[first : first + 100])} -p 1 -r 3")
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(lambda name: cluster.produce(name, [f"key:{name}"]), names))
+    cluster.ottla("store backup")
+    cluster.lose_all_disks()
+    lost_id = cluster.stored_id()
+    time.sleep(8)
+    os.environ["AWS_ENDPOINT"] = SlowProxy(cluster.port + 30, latency=0.03, throttled=0.15).url
+
+    def is_complete() -> bool:
+        read = cluster.attempt(f"consume {' '.join(names)} -f earliest -e")
+        return sorted((read or "").split()) == sorted(names)
+
+    ready = seconds(lambda: cluster.restore(lost_id))
+    took = ready + seconds(lambda: until("all records are back", is_complete, 600))
+    say(f"the cluster accepted clients after {ready:.0f} s, and the records of all {count} topics were read after {took:.0f} s")
+    check(took <= 120, "the restore took at most 120 s")
+
+
+CASES = [loss, overwrites, writes, memory, speed, latency, topics]
 
 if __name__ == "__main__":
     chosen = [it for it in CASES if [it.__name__] == sys.argv[1:]]

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::config::LEAVING_BROKERS;
 use ottla_metadata::image::{MetadataImage, ResourceType, TopicImage};
 use ottla_metadata::operations::{
@@ -21,6 +22,7 @@ use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, is_interna
 use ottla_platform::seed::secret_bytes;
 use ottla_tiering::layout::ROOT;
 use ottla_tiering::{Store, owner};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::LOGGER;
@@ -29,11 +31,15 @@ use super::checkpoint::read_metadata;
 use super::dependents::{DependentGroups, add_dependent};
 use super::ownership::alter;
 use super::restored_configs::RestoreDefaults;
-use super::stored_topic::StoredTopic;
+use super::stored_topic::{PARTITIONS_AT_ONCE, StoredTopic};
 use crate::context::BrokerContext;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
+/// So many partitions of all topics are read at once.
+const READS_AT_ONCE: usize = 64;
+/// A topic is read so often, with a growing pause, before the whole restore starts over.
+const READ_ATTEMPTS_MAX: u32 = 5;
 const IMPORT_BYTES: usize = 256 << 10;
 
 fn rejection(text: String) -> io::Error {
@@ -126,7 +132,7 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     }
     let old = read_metadata(store).await?;
     let defaults = RestoreDefaults::new(&old, &broker.dynamic_config.topic_defaults().configs);
-    let (now_ms, backups) = (broker.clock.now_ms(), read_backups(store, &old).await?);
+    let backups = read_backups(store, &old).await?;
     // The offsets come last, as they are cut back to the ends of the topics.
     let internal = Vec::from_iter(
         [SHARE_GROUP_STATE, CONSUMER_OFFSETS]
@@ -142,37 +148,21 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
         backups,
         brokers,
         count: topics.len() + internal.len(),
+        reads: Semaphore::new(READS_AT_ONCE),
     };
     if owner_id != ours {
         // A store that cannot be restored is left as it is.
         tracing::info!(target: LOGGER, topics = restore.count, "Checking the object store before the restore");
-        for topic in topics.into_iter().chain(internal) {
-            restore.read(topic).await?;
-        }
+        let checks = Vec::from_iter(topics.iter().chain(&internal).map(|it| restore.read(it)));
+        let mut checks = stream::iter(checks).buffer_unordered(READS_AT_ONCE);
+        while checks.try_next().await?.is_some() {}
         // Before the claim: an owner that is not being restored would overwrite the saved metadata.
         alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
         return owner::claim(store, found.as_ref(), ours).await;
     }
     alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
     import_records(broker, &old).await?;
-    let (mut starts, mut empty, mut has_backups) = (BTreeMap::new(), BTreeSet::new(), false);
-    for (number, topic) in (1..).zip(&topics) {
-        let stored = restore.create(topic, number).await?;
-        starts.extend(
-            (0..)
-                .zip(&stored.partitions)
-                .map(|(index, it)| ((topic.id, index), it.start)),
-        );
-        empty.extend(stored.is_left_empty().then_some(&*topic.name));
-        has_backups |= stored.backup.is_some();
-    }
-    if internal.iter().any(|it| image.topic_by_id(it.id).is_none()) && has_backups {
-        align_offsets(store, &old, restore.backups.round.as_ref(), &starts, now_ms).await?;
-    }
-    for (number, topic) in (topics.len() + 1..).zip(internal) {
-        restore.create(topic, number).await?;
-    }
-    restore.log_empty_topics(&empty).await?;
+    let has_backups = restore.create_all(&topics, &internal).await?;
     alter(broker, AlterStore::SetState(StoreState::Claimed)).await?;
     log_advice(has_backups);
     Ok(())
@@ -230,22 +220,77 @@ struct ClusterRestore<'a> {
     brokers: usize,
     /// The number of topics.
     count: usize,
+    /// Has a permit for each partition that is being read.
+    reads: Semaphore,
 }
 
 impl<'a> ClusterRestore<'a> {
-    async fn read(&self, topic: &'a TopicImage) -> io::Result<StoredTopic<'a>> {
-        let now_ms = self.broker.clock.now_ms();
-        let stored = StoredTopic::read(
-            self.store,
-            self.old,
-            topic,
-            &self.defaults,
-            &self.backups,
-            now_ms,
+    /// Returns whether any topic has a backup.
+    async fn create_all(
+        &self,
+        topics: &[&'a Arc<TopicImage>],
+        internal: &[&'a Arc<TopicImage>],
+    ) -> io::Result<bool> {
+        let (mut starts, mut empty, mut has_backups) = (BTreeMap::new(), BTreeSet::new(), false);
+        let creations = Vec::from_iter(
+            (1..)
+                .zip(topics)
+                .map(|(number, topic)| self.create(topic, number)),
         );
-        Box::pin(stored)
-            .await
-            .map_err(|error| of_topic(topic, &error))
+        let mut creations = stream::iter(creations).buffer_unordered(READS_AT_ONCE);
+        while let Some(stored) = creations.try_next().await? {
+            let topic = stored.saved;
+            starts.extend(
+                (0..)
+                    .zip(&stored.partitions)
+                    .map(|(index, it)| ((topic.id, index), it.start)),
+            );
+            empty.extend(stored.is_left_empty().then_some(&*topic.name));
+            has_backups |= stored.backup.is_some();
+        }
+        let (image, now_ms) = (
+            self.broker.metadata_cache.current(),
+            self.broker.clock.now_ms(),
+        );
+        if internal.iter().any(|it| image.topic_by_id(it.id).is_none()) && has_backups {
+            align_offsets(
+                self.store,
+                self.old,
+                self.backups.round.as_ref(),
+                &starts,
+                now_ms,
+            )
+            .await?;
+        }
+        for (number, topic) in (topics.len() + 1..).zip(internal) {
+            self.create(topic, number).await?;
+        }
+        self.log_empty_topics(&empty).await?;
+        Ok(has_backups)
+    }
+
+    async fn read(&self, topic: &'a TopicImage) -> io::Result<StoredTopic<'a>> {
+        let partitions = topic.partitions.len().min(PARTITIONS_AT_ONCE) as u32;
+        let _turn = self.reads.acquire_many(partitions).await;
+        let mut attempts = 1;
+        loop {
+            let now_ms = self.broker.clock.now_ms();
+            let stored = StoredTopic::read(
+                self.store,
+                self.old,
+                topic,
+                &self.defaults,
+                &self.backups,
+                now_ms,
+            );
+            match Box::pin(stored).await {
+                Err(error)
+                    if error.kind() != ErrorKind::InvalidInput && attempts < READ_ATTEMPTS_MAX => {}
+                read => return read.map_err(|error| of_topic(topic, &error)),
+            }
+            sleep(RETRY_PAUSE * (1 << attempts) / 2).await;
+            attempts += 1;
+        }
     }
 
     /// Creates the topic, unless an earlier attempt has done so.

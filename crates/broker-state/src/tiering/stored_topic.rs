@@ -87,7 +87,7 @@ fn is_switched_off(topic: &TopicImage) -> bool {
 }
 
 pub(super) struct StoredTopic<'a> {
-    saved: &'a TopicImage,
+    pub(super) saved: &'a TopicImage,
     /// The configs that the saved topic does not have.
     added: Configs,
     /// The `retention.ms` that would have deleted restored records at once.

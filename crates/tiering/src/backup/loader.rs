@@ -25,8 +25,10 @@ use crate::object::{CHUNK_BYTES, ObjectIndex};
 use crate::store::Store;
 use crate::throttle::Throttle;
 
-/// Together, these limit the memory of a broker's restores to about 32 MiB.
-const PARTITIONS_AT_ONCE: usize = 4;
+/// Together, these limit the memory of a broker's restores to about 32 MiB. A partition takes a turn for each chunk that it
+/// can have in memory, so many small partitions are loaded at once.
+const TURNS: usize = 32;
+const TURNS_PER_PARTITION_MAX: u64 = 8;
 const DOWNLOADS_AT_ONCE: usize = 4;
 const UNCOMMITTED_BYTES_MAX: usize = 4 * CHUNK_BYTES;
 const UNCOMMITTED_BATCHES_MAX: usize = 4_096;
@@ -43,7 +45,7 @@ impl BackupLoader {
         BackupLoader {
             store,
             throttle: Throttle::new(bytes_per_second),
-            turns: Semaphore::new(PARTITIONS_AT_ONCE),
+            turns: Semaphore::new(TURNS),
         }
     }
 
@@ -53,7 +55,7 @@ impl BackupLoader {
     /// `Interrupted` if the broker no longer leads the partition. Any other error names what has to be repaired.
     pub async fn load(&self, partition: &Partition, end: Offset) -> io::Result<()> {
         let epoch = partition.leading_epoch().ok_or(ErrorKind::Interrupted)?;
-        let _turn = self.turns.acquire().await.map_err(io::Error::other)?;
+        let turn = self.turns.acquire().await.map_err(io::Error::other)?;
         let directory = BackupDirectory::of(partition.log());
         let plan = match directory.read_newest(&self.store).await {
             Ok(Some(plan)) if plan.is_restore_plan && plan.end == end => plan,
@@ -73,6 +75,12 @@ impl BackupLoader {
                 )));
             }
         };
+        drop(turn);
+        let chunks = plan.size_bytes().div_ceil(CHUNK_BYTES as u64);
+        let _turns = self
+            .turns
+            .acquire_many(chunks.clamp(1, TURNS_PER_PARTITION_MAX) as u32)
+            .await;
         let mut appender = Appender {
             partition,
             epoch,
