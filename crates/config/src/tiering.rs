@@ -17,6 +17,7 @@ const RESTORE: &str = "ottla.remote.restore.cluster.id";
 pub struct TieringSettings {
     pub url: String,
     pub restored_cluster_id: Option<String>,
+    pub allows_fewer_replicas: bool,
     pub interval: Duration,
     pub lag_ms_max: i64,
     pub backup_interval: Duration,
@@ -63,6 +64,7 @@ pub(super) fn tiering(
     Some(TieringSettings {
         url,
         restored_cluster_id,
+        allows_fewer_replicas: settings.boolean("ottla.remote.restore.allow.fewer.replicas"),
         interval: time(settings.number("remote.log.manager.task.interval.ms")),
         lag_ms_max: settings.number("ottla.remote.max.lag.ms"),
         backup_interval: time(settings.number("ottla.remote.backup.interval.ms")),

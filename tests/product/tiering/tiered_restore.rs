@@ -8,7 +8,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Suite, Tool};
 
 use crate::product::common::run::{json_lines, offline, ottla_at, own_broker, wait_for_in_sync};
 use crate::product::common::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
-use crate::product::tiering::tiered_safety::wait_for_finding;
+use crate::product::tiering::tiered_safety::{wait_for_checkpoints, wait_for_finding};
 
 pub(crate) const RESTORE: &str = "ottla.remote.restore.cluster.id";
 /// A group, a topic, the committed offset, and the offset after the restore.
@@ -27,6 +27,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.case(
         "tiered_restore_refuses_wrong_clusters_and_fences_the_old_one",
         rejections,
+    );
+    suite.standalone(
+        "tiered_restore_gives_topics_fewer_replicas_only_if_that_is_allowed",
+        fewer_replicas,
     );
 }
 
@@ -226,4 +230,26 @@ fn rejections(_: &BrokerProcess) {
         requests() >= before + 6.0
     });
     TestTopic::existing(&new.bootstrap(), "t").expect(0..1_000);
+}
+
+fn fewer_replicas() {
+    let store = DirectoryStore::new();
+    let mut cluster = ClusterProcesses::start(2, store.settings()).expect("they start");
+    ottla_at(&cluster.bootstrap(), "topic create t -r 2").succeed();
+    wait_for_checkpoints(&store);
+    cluster.brokers().iter_mut().for_each(BrokerProcess::kill);
+    let (lost, mut broker) = (owner_of(&store), own_broker(BrokerKind::Ottla));
+    broker.kill();
+    std::fs::remove_dir_all(broker.data_directory()).expect("it is there");
+    broker.set_config("ottla.remote.url", &store.url());
+    broker.set_config(RESTORE, &lost);
+    broker.spawn().expect("it runs");
+    eventually("the restore waits", || {
+        broker.log().contains("topic t had 2 replicas")
+    });
+    assert_eq!(owner_of(&store), lost);
+    broker.kill();
+    broker.set_config("ottla.remote.restore.allow.fewer.replicas", "true");
+    broker.start_again().expect("it starts");
+    ottla_at(&broker.bootstrap(), "topic describe t").succeed();
 }

@@ -131,6 +131,9 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
         check_inactive(broker, store, lost).await?;
     }
     let old = read_metadata(store).await?;
+    if owner_id != ours {
+        check_replicas(broker, &old, brokers)?;
+    }
     let defaults = RestoreDefaults::new(&old, &broker.dynamic_config.topic_defaults().configs);
     let backups = read_backups(store, &old).await?;
     // The offsets come last, as they are cut back to the ends of the topics.
@@ -181,6 +184,26 @@ async fn check_inactive(broker: &BrokerContext, store: &Store, lost: &str) -> io
         )));
     }
     Ok(())
+}
+
+/// The restore waits instead of failing, because further brokers may be about to join.
+fn check_replicas(broker: &BrokerContext, lost: &MetadataImage, brokers: usize) -> io::Result<()> {
+    let is_allowed = broker
+        .storage
+        .tiering
+        .as_ref()
+        .is_some_and(|it| it.settings.allows_fewer_replicas);
+    match lost.topics().max_by_key(|it| it.replication_factor()) {
+        Some(topic) if topic.replication_factor() > brokers && !is_allowed => {
+            Err(io::Error::other(format!(
+                "topic {} had {} replicas, but the cluster has room for {brokers}: start more brokers, or set \
+             ottla.remote.restore.allow.fewer.replicas=true",
+                topic.name,
+                topic.replication_factor()
+            )))
+        }
+        Some(_) | None => Ok(()),
+    }
 }
 
 fn log_advice(has_backups: bool) {

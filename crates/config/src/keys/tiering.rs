@@ -19,6 +19,14 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The id of a lost cluster to restore from the object store. The brokers must have empty log directories.",
     ),
     SettingDefinition::new(
+        "ottla.remote.restore.allow.fewer.replicas",
+        SettingType::Boolean,
+        Some("false"),
+        SettingValidator::Any,
+        "Whether a cluster is restored although it has fewer brokers than its topics had replicas. The topics then \
+         get more replicas as you add brokers.",
+    ),
+    SettingDefinition::new(
         "ottla.remote.max.lag.ms",
         SettingType::Long,
         Some("3600000"),
