@@ -7,7 +7,7 @@
 //! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
 //! - `backups` keeps copies of the topics that are not tiered. `dependents` finds the groups that need topics without one.
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
-//! - `commands` carries out `ottla store`. `topic_restore` brings back one topic, from its `topic_definition`.
+//! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition`.
 //! - `foundations` creates the logs that do not begin empty.
 
 mod access;
@@ -22,6 +22,7 @@ mod restore;
 mod restored_configs;
 mod service;
 mod share_offsets;
+mod source_topic;
 mod status;
 mod stored_topic;
 mod task;
