@@ -13,6 +13,7 @@
 //! | `topics/TOPIC_ID/PARTITION/VERSION.manifest` | a segment snapshot with that version of the remote list |
 //! | `topics/TOPIC_ID/PARTITION/SEGMENT.deleted-TIME` | nothing: it marks that segment for deletion, at a time in ms |
 //! | `backups/TOPIC_ID/PARTITION/…` | the [backup](crate::backup) of a partition, with the same names; a version is the number of a manifest |
+//! | `backups/TOPIC_ID/PARTITION/VERSION.restored` | nothing: the kept backup with that manifest has been restored |
 //! | `backups/TOPIC_ID.deleted-TIME` | nothing: it marks the topic's backup for deletion |
 //! | `backups/offsets` | the offsets of groups and share groups that the backups have caught up with |
 
@@ -98,6 +99,10 @@ pub(crate) fn manifest_in(directory: &str, version: u64) -> String {
     format!("{directory}/{version:020}.manifest")
 }
 
+pub(crate) fn restored_in(directory: &str, version: u64) -> String {
+    format!("{directory}/{version:020}.restored")
+}
+
 /// What a name in a partition's directory stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoredName {
@@ -107,6 +112,8 @@ pub enum StoredName {
     Marker(ObjectId, i64),
     /// What an upload for this version has left in a directory.
     Unfinished(u64),
+    /// The kept backup with this manifest has been restored.
+    Restored(u64),
 }
 
 impl StoredName {
@@ -120,13 +127,14 @@ impl StoredName {
         if let Some((marked, marked_ms)) = parse_marker(name) {
             return match StoredName::parse(topic_id, marked)? {
                 StoredName::Segment(object) => Some(StoredName::Marker(object, marked_ms)),
-                StoredName::Manifest(_) | StoredName::Marker(..) | StoredName::Unfinished(_) => {
-                    None
-                }
+                _ => None,
             };
         }
         if let Some(version) = name.strip_suffix(".manifest") {
             return version.parse().ok().map(StoredName::Manifest);
+        }
+        if let Some(version) = name.strip_suffix(".restored") {
+            return version.parse().ok().map(StoredName::Restored);
         }
         let mut parts = name.strip_suffix(".segment")?.splitn(3, '-');
         Some(StoredName::Segment(ObjectId {
@@ -140,7 +148,9 @@ impl StoredName {
     pub(crate) fn version(self) -> u64 {
         match self {
             StoredName::Segment(object) | StoredName::Marker(object, _) => object.version,
-            StoredName::Manifest(version) | StoredName::Unfinished(version) => version,
+            StoredName::Manifest(version)
+            | StoredName::Unfinished(version)
+            | StoredName::Restored(version) => version,
         }
     }
 }

@@ -61,15 +61,14 @@ impl PruneCandidates {
         let offsets = || {
             self.0.iter().filter_map(|(_, name)| match name {
                 StoredName::Segment(object) => Some(object.base_offset),
-                StoredName::Manifest(_) | StoredName::Marker(..) | StoredName::Unfinished(_) => {
-                    None
-                }
+                _ => None,
             })
         };
         PrunedDirectory {
             objects: self.0.len(),
             segments: offsets().count(),
             first_offset: offsets().min(),
+            spared: Vec::new(),
         }
     }
 
@@ -149,6 +148,7 @@ mod tests {
             objects: 1,
             segments: 1,
             first_offset: Some(Offset(200)),
+            spared: Vec::new(),
         };
         assert_eq!(found.summary(), expected);
     }

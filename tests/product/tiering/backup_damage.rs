@@ -33,6 +33,10 @@ pub(crate) fn add(suite: &mut Suite) {
         "a_batch_that_spans_the_end_of_a_backup_does_not_continue_it",
         spanning,
     );
+    suite.standalone(
+        "each_kept_backup_can_be_restored_and_is_pruned_only_then",
+        kept_twice,
+    );
 }
 
 /// The backup has an object for each 100 of the 300 records.
@@ -105,7 +109,11 @@ fn healing() {
     broker.restart().expect("it starts");
     run(&broker, "store backup");
     wait_for_finding(&broker, "store-backup-kept", "t-0");
-    run(&broker, "store prune --yes");
+    let name = kept_names(&ottla_line(&broker, "store prune --yes").fail().stdout).remove(0);
+    run(
+        &broker,
+        &format!("store prune --topic t --kept {name} --yes"),
+    );
     run(&broker, "store restore-topic t --as again --yes");
     TestTopic::existing(&topic.at, "again").expect(0..300);
 }
@@ -156,6 +164,55 @@ fn back_up_and_lose(broker: &mut BrokerProcess, records: Range<i64>) {
     fs::remove_dir_all(broker.data_directory()).expect("it is there");
     copy_directory(copy.path(), &broker.data_directory());
     broker.start_again().expect("it starts");
+}
+
+/// The names of the kept backups that a plan lists.
+fn kept_names(plan: &str) -> Vec<String> {
+    let mentions = plan.split("kept backup ").skip(1);
+    mentions
+        .filter_map(|it| Some(it.split_once(' ')?.0.to_owned()))
+        .collect()
+}
+
+fn kept_twice() {
+    let store = DirectoryStore::new();
+    let mut broker = start(on_demand(&store));
+    let at = broker.bootstrap();
+    run(&broker, "topic create t -c retention.ms=-1");
+    for records in [0..35, 100..112] {
+        back_up_and_lose(&mut broker, records);
+        run(&broker, "store adopt --yes --accept-loss");
+        run(&broker, "store backup");
+    }
+    let plan = run(&broker, "store restore-topic t --as first --yes --kept");
+    let names = kept_names(&plan.stdout);
+    assert_eq!(names.len(), 2, "{}", plan.stdout);
+    TestTopic::existing(&at, "first").expect(0..35);
+    eventually("only the restored backup is pruned", || {
+        let pruned = ottla_line(&broker, "store prune --topic t --yes").run();
+        pruned.code == Some(1) && kept_names(&pruned.stdout) == names[1..]
+    });
+    ottla_line(
+        &broker,
+        &format!("store restore-topic t --as gone --yes --kept={}", names[0]),
+    )
+    .fail();
+    run(
+        &broker,
+        &format!(
+            "store restore-topic t --as second --yes --kept={}",
+            names[1]
+        ),
+    );
+    TestTopic::existing(&at, "second").expect(100..112);
+    eventually("the other one is pruned", || {
+        run(&broker, "store prune --topic t --yes");
+        !run_dump(&store).contains("kept backup")
+    });
+}
+
+fn run_dump(store: &DirectoryStore) -> String {
+    offline(&["dump", &store.url()]).succeed().stdout
 }
 
 fn spanning() {
@@ -222,10 +279,7 @@ fn kept() {
     run(&broker, "store restore-topic t --as again --dry-run --kept");
     eventually("the kept backup is pruned", || {
         run(&broker, "store prune --topic t --yes");
-        !offline(&["dump", &store.url()])
-            .succeed()
-            .stdout
-            .contains("kept backup")
+        !run_dump(&store).contains("kept backup")
     });
     ottla_line(&broker, "store restore-topic t --as gone --yes --kept")
         .fail()

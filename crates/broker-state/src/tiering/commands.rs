@@ -63,6 +63,13 @@ fn json(value: impl Serialize) -> io::Result<Vec<u8>> {
     Ok(serde_json::to_vec(&value)?)
 }
 
+fn backup_of(id: DirectoryId) -> BackupDirectory {
+    BackupDirectory {
+        topic_id: id.topic_id.0,
+        partition: id.partition,
+    }
+}
+
 /// What a directory in the store is to the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum DirectoryUse {
@@ -116,8 +123,14 @@ impl<'a> StoreCommands<'a> {
                         .unwrap_or_default(),
                 )
             }
-            StoreCommand::Prune { directory, dry_run } if directory.is_backup => {
-                json(self.prune_backup(directory, dry_run).await?)
+            StoreCommand::Prune {
+                directory,
+                dry_run,
+                kept,
+            } if directory.is_backup => json(self.prune_backup(directory, &kept, dry_run).await?),
+            StoreCommand::MarkRestored { directory, number } => {
+                let _writing = self.begin_write().await?;
+                json(backup_of(directory).mark_restored(store, number).await?)
             }
             StoreCommand::CheckSegments { directory, from } => {
                 json(adoption::check_segments(store, &self.led(directory).await?, from).await?)
@@ -140,9 +153,9 @@ impl<'a> StoreCommands<'a> {
                 self.tiering.raise_revision();
                 json(alter(self.broker, AlterStore::SetPaused(false)).await?)
             }
-            StoreCommand::Prune { directory, dry_run } => {
-                json(self.prune(directory, dry_run).await?)
-            }
+            StoreCommand::Prune {
+                directory, dry_run, ..
+            } => json(self.prune(directory, dry_run).await?),
             StoreCommand::RestoreTopic(request) => {
                 json(topic_restore::restore(self, peer, request).await?)
             }
@@ -312,16 +325,15 @@ impl<'a> StoreCommands<'a> {
         }
     }
 
-    /// Deletes the kept backups of a partition, or the whole backup of one that the cluster does not know.
-    async fn prune_backup(self, id: DirectoryId, dry_run: bool) -> io::Result<PrunedDirectory> {
+    /// Deletes kept backups of a partition, or the whole backup of one that the cluster does not know.
+    async fn prune_backup(
+        self,
+        id: DirectoryId,
+        named: &[u64],
+        dry_run: bool,
+    ) -> io::Result<PrunedDirectory> {
         let _writing = self.begin_write().await?;
-        let (store, directory) = (
-            &self.tiering.store,
-            BackupDirectory {
-                topic_id: id.topic_id.0,
-                partition: id.partition,
-            },
-        );
+        let (store, directory) = (&self.tiering.store, backup_of(id));
         let candidates = directory.prune_candidates(store).await?;
         let image = latest_image(self.broker).await?;
         let pruned = match use_of(&image, id) {
@@ -332,7 +344,7 @@ impl<'a> StoreCommands<'a> {
                 return Ok(PrunedDirectory::default());
             }
             DirectoryUse::Deleted => return Ok(PrunedDirectory::default()),
-            DirectoryUse::Used => directory.prune_kept(store, dry_run).await?,
+            DirectoryUse::Used => directory.prune_kept(store, named, dry_run).await?,
             DirectoryUse::Unused if dry_run => candidates.summary(),
             DirectoryUse::Unused => candidates.delete_some(store).await?,
         };

@@ -221,10 +221,7 @@ mod tests {
                 topic: topic.to_owned(),
                 id: by_id.map(id),
                 name: topic.to_owned(),
-                configs: Vec::new(),
-                accepts_loss: false,
-                uses_kept: false,
-                dry_run: false,
+                ..RestoreTopic::default()
             };
             match (select(&stored, &request, restored_from.map(id)), expected) {
                 (Ok(found), Ok(number)) => assert_eq!(found.id, id(number)),

@@ -164,7 +164,7 @@ impl<'a> StoredTopic<'a> {
                 ..BackupSelection::default()
             };
             let mut backup = backups
-                .read(store, saved.id, saved.partitions.len(), selection)
+                .read(store, saved.id, saved.partitions.len(), &selection)
                 .await?;
             topic.backup = backup
                 .merge_into(&mut topic.partitions, is_tiered)
@@ -312,7 +312,7 @@ impl<'a> StoredTopic<'a> {
                 );
             } else if matches!(found, PartitionBackup::Unused) && !config.remote_storage_enable {
                 tracing::warn!(target: LOGGER, %topic, partition, "The partition was restored empty, because it had no backup yet");
-            } else if restored.has_kept {
+            } else if !restored.kept.is_empty() {
                 tracing::warn!(
                     target: LOGGER, %topic, partition,
                     "An earlier backup of the partition has other records; `ottla store restore-topic --kept` restores it"

@@ -87,13 +87,9 @@ pub(super) async fn restore(
         return Err(io::Error::other(
             "the object store has no records of this topic",
         ));
-    } else if request.uses_kept
-        && !partitions().any(|partition| partition.has_kept || partition.damage.is_some())
-    {
-        return Err(io::Error::other(
-            "no partition of this topic has a kept backup: leave out --kept",
-        ));
-    } else if request.dry_run {
+    }
+    check_kept(&request, &result.partitions)?;
+    if request.dry_run {
         return Ok(result);
     } else if !request.accepts_loss && partitions().any(|partition| partition.missing_segments > 0)
     {
@@ -130,6 +126,30 @@ pub(super) async fn restore(
     Ok(result)
 }
 
+fn check_kept(request: &RestoreTopic, partitions: &[RestoredPartition]) -> io::Result<()> {
+    let is_kept = |(partition, number): &&(i32, u64)| {
+        let found = usize::try_from(*partition)
+            .ok()
+            .and_then(|it| partitions.get(it));
+        found.is_some_and(|it| it.kept.iter().any(|it| it.number == *number))
+    };
+    if let Some((partition, number)) = request.kept.iter().find(|it| !is_kept(it)) {
+        Err(io::Error::other(format!(
+            "the topic has no kept backup {partition}:{number}: `--kept --dry-run` lists those that it has"
+        )))
+    } else if request.uses_kept
+        && partitions
+            .iter()
+            .all(|it| it.kept.is_empty() && it.damage.is_none())
+    {
+        Err(io::Error::other(
+            "no partition of this topic has a kept backup: leave out --kept",
+        ))
+    } else {
+        Ok(())
+    }
+}
+
 /// What the store has of the partitions of a topic.
 struct SourceRecords {
     partitions: Vec<RestoredPartition>,
@@ -160,9 +180,10 @@ async fn read_source(
         let selection = BackupSelection {
             expected: usize::MAX,
             uses_kept: request.uses_kept,
+            numbers: request.kept.iter().copied().collect(),
             accepts_loss: request.accepts_loss,
         };
-        let mut backup = backups.read(store, source.id, known, selection).await?;
+        let mut backup = backups.read(store, source.id, known, &selection).await?;
         found.backup = backup
             .merge_into(&mut found.partitions, source.is_tiered)
             .then_some(backup);

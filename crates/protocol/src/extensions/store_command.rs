@@ -4,6 +4,8 @@
 //!
 //! Each request does a bounded amount of work on segments and can be repeated. The command line drives the steps.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{NodeId, Offset, TopicId};
@@ -35,9 +37,17 @@ pub enum StoreCommand {
     Prune {
         directory: DirectoryId,
         dry_run: bool,
+        /// The kept backups that are deleted although they were never restored.
+        #[serde(default)]
+        kept: Vec<u64>,
     },
     /// Returns a [`RestoredTopic`].
     RestoreTopic(RestoreTopic),
+    /// Notes that the kept backup with this number has been restored completely, so that it may be pruned.
+    MarkRestored {
+        directory: DirectoryId,
+        number: u64,
+    },
     /// Returns the number and the [`RestoreProgress`](super::store_report::RestoreProgress) of each partition of a topic
     /// that the broker leads.
     DescribeRestore(String),
@@ -64,6 +74,9 @@ impl StoreCommand {
             StoreCommand::Supersede(directory) => Some(format!("adopt {directory}")),
             StoreCommand::Resume => Some("resume".to_owned()),
             StoreCommand::Prune { directory, .. } => Some(format!("prune {directory}")),
+            StoreCommand::MarkRestored { directory, number } => {
+                Some(format!("mark backup {number} in {directory} as restored"))
+            }
             StoreCommand::RestoreTopic(restore) => Some(format!(
                 "restore topic {} as {}",
                 restore.topic, restore.name
@@ -151,15 +164,29 @@ pub struct SegmentCheck {
 }
 
 /// The objects that were deleted from a directory, or that would be.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrunedDirectory {
     pub objects: usize,
     /// How many of the objects contain records.
     pub segments: usize,
     pub first_offset: Option<Offset>,
+    /// The kept backups that stay, because they were neither restored nor named.
+    #[serde(default)]
+    pub spared: Vec<KeptBackup>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// An earlier backup of a partition, which its log did not continue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptBackup {
+    /// That of its manifest.
+    pub number: u64,
+    /// `None` if the manifest is missing or damaged.
+    pub offsets: Option<Range<Offset>>,
+    pub time_ms: i64,
+    pub was_restored: bool,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RestoreTopic {
     pub topic: String,
     /// Selects the topic instead of its name.
@@ -169,9 +196,12 @@ pub struct RestoreTopic {
     /// Overrides of the saved configs.
     pub configs: Vec<(String, String)>,
     pub accepts_loss: bool,
-    /// Selects the earlier backups that were kept because the logs did not continue them.
+    /// Selects the kept backup that reaches furthest in each partition.
     #[serde(default)]
     pub uses_kept: bool,
+    /// Selects kept backups by their partition and number.
+    #[serde(default)]
+    pub kept: Vec<(i32, u64)>,
     pub dry_run: bool,
 }
 
@@ -223,9 +253,11 @@ pub struct RestoredPartition {
     /// A sentence that names the first object of the backup that is missing or damaged.
     #[serde(default)]
     pub damage: Option<String>,
-    /// Whether the backup has earlier states that were kept.
     #[serde(default)]
-    pub has_kept: bool,
+    pub kept: Vec<KeptBackup>,
+    /// The number of the manifest that is restored, unless that is the newest.
+    #[serde(default)]
+    pub selected: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 
 use ottla_protocol::Offset;
-use ottla_protocol::extensions::store_command::PrunedDirectory;
 use ottla_storage::ObjectId;
 use uuid::Uuid;
 
@@ -72,7 +71,9 @@ pub(super) struct SweptBackup {
 fn is_obsolete(name: StoredName, newest: &BackupManifest, needed: &BTreeSet<ObjectId>) -> bool {
     match name {
         StoredName::Segment(object) => object.version <= newest.number && !needed.contains(&object),
-        StoredName::Manifest(number) => number < newest.number && !newest.kept.contains(&number),
+        StoredName::Manifest(number) | StoredName::Restored(number) => {
+            number < newest.number && !newest.kept.contains(&number)
+        }
         StoredName::Unfinished(number) => number <= newest.number,
         // The plan keeps a marker for as long as its object waits.
         StoredName::Marker(object, _) => object.version <= newest.number,
@@ -197,33 +198,6 @@ impl BackupDirectory {
     /// All objects, for an operator who prunes the backup of a topic that the cluster does not know.
     pub async fn prune_candidates(self, store: &Store) -> io::Result<PruneCandidates> {
         self.list(store).await.map(PruneCandidates)
-    }
-
-    /// Deletes the kept manifests and their objects. If this is interrupted, the leader's sweep deletes the rest.
-    pub async fn prune_kept(self, store: &Store, dry_run: bool) -> io::Result<PrunedDirectory> {
-        let mut names = self.list(store).await?;
-        let Some(mut newest) = self
-            .read_newest(store)
-            .await?
-            .filter(|it| !it.kept.is_empty())
-        else {
-            return Ok(PrunedDirectory::default());
-        };
-        newest.kept.clear();
-        let needed = BTreeSet::from_iter(newest.objects.iter().map(|it| it.object));
-        names.retain(|(_, name)| is_obsolete(*name, &newest, &needed));
-        let candidates = PruneCandidates(names);
-        // The list of kept manifests counts too, because those that it names may be lost.
-        let summary = PrunedDirectory {
-            objects: candidates.summary().objects.max(1),
-            ..candidates.summary()
-        };
-        if !dry_run {
-            newest.number += 1;
-            self.create(store, &newest).await?;
-            candidates.delete_all(store).await?;
-        }
-        Ok(summary)
     }
 }
 

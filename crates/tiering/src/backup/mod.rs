@@ -7,12 +7,13 @@
 //!
 //! - `manifest` defines a manifest, and `directory` reads and writes them.
 //! - `next_step` decides what a leader uploads, and `writer` uploads it.
-//! - `cleanup` deletes the objects that are no longer needed.
+//! - `cleanup` deletes the objects that are no longer needed, and `kept` looks after the backups that a log did not continue.
 //! - `restore_plan` checks a backup and prepares its restore, and `loader` appends its records to the new log.
 //! - `salvage` finds the objects of a backup whose manifest is lost.
 
 mod cleanup;
 mod directory;
+mod kept;
 mod loader;
 mod manifest;
 mod next_step;
@@ -22,6 +23,7 @@ mod writer;
 
 pub use cleanup::{StoredBackupTopic, list_topics};
 pub use directory::BackupDirectory;
+pub use kept::KeptManifest;
 pub use loader::{BackupLoader, ObjectBatches};
 pub use manifest::{BackupManifest, LogHistory};
 pub use restore_plan::DamagedObject;

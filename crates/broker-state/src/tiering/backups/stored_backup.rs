@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use ottla_protocol::extensions::store_command::RestoredPartition;
+use ottla_protocol::extensions::store_command::{KeptBackup, RestoredPartition};
 use ottla_protocol::{Offset, TopicId};
 use ottla_tiering::Store;
 use ottla_tiering::backup::{
@@ -32,7 +32,9 @@ pub(in crate::tiering) enum PartitionBackup {
     Found {
         manifest: BackupManifest,
         damaged: Vec<DamagedObject>,
-        has_kept: bool,
+        kept: Vec<KeptBackup>,
+        /// The manifest is not the newest, but one that the request has selected.
+        is_selected: bool,
     },
     /// The key of a damaged manifest, or the directory that lacks one.
     Lost(String),
@@ -46,11 +48,14 @@ pub(in crate::tiering) struct TopicBackup {
 }
 
 /// How a backup is read.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 pub(in crate::tiering) struct BackupSelection {
     /// So many partitions are known to have had a manifest.
     pub(in crate::tiering) expected: usize,
+    /// Selects the kept manifest that reaches furthest in each partition that has any.
     pub(in crate::tiering) uses_kept: bool,
+    /// The number of the manifest of each partition that is not to use its newest one.
+    pub(in crate::tiering) numbers: BTreeMap<i32, u64>,
     /// Every byte is checked, and the backup ends before the first damaged object.
     pub(in crate::tiering) accepts_loss: bool,
 }
@@ -85,7 +90,7 @@ impl StoredBackups {
         store: &Store,
         topic_id: TopicId,
         known: usize,
-        selection: BackupSelection,
+        selection: &BackupSelection,
     ) -> io::Result<TopicBackup> {
         let count = partition_count(
             &store.list(&backup_topic_directory(topic_id.0)).await?,
@@ -118,7 +123,7 @@ impl StoredBackups {
 async fn read_partition(
     store: &Store,
     directory: BackupDirectory,
-    selection: BackupSelection,
+    selection: &BackupSelection,
 ) -> io::Result<PartitionBackup> {
     let is_expected = (directory.partition.unsigned_abs() as usize) < selection.expected;
     let mut manifest = match directory.read_newest(store).await {
@@ -138,19 +143,21 @@ async fn read_partition(
         }
         Err(error) => return Err(error),
     };
-    let (kept, mut furthest) = (manifest.kept.clone(), None::<BackupManifest>);
-    for number in kept.iter().filter(|_| selection.uses_kept) {
-        match directory.read_kept(store, *number).await {
-            Ok(found) if furthest.as_ref().is_none_or(|it| it.end <= found.end) => {
-                furthest = Some(found)
-            }
-            Err(error) if !(selection.accepts_loss && error.kind() == ErrorKind::InvalidData) => {
-                return Err(error);
-            }
-            Ok(_) | Err(_) => {}
-        }
+    let kept = directory.read_all_kept(store, &manifest).await?;
+    let mut number = selection.numbers.get(&directory.partition).copied();
+    if selection.uses_kept {
+        let intact = kept.iter().filter_map(|it| it.manifest.as_ref());
+        let damaged = kept
+            .iter()
+            .find(|it| it.manifest.is_none() && !selection.accepts_loss);
+        // The damaged one may reach further, so reading it reports the damage.
+        number = damaged
+            .map(|it| it.summary.number)
+            .or(intact.max_by_key(|it| it.end).map(|it| it.number));
     }
-    manifest = furthest.unwrap_or(manifest);
+    if let Some(number) = number {
+        manifest = directory.read_kept(store, number).await?;
+    }
     let damaged = manifest
         .damaged_objects(store, directory.partition, selection.accepts_loss)
         .await?;
@@ -160,14 +167,15 @@ async fn read_partition(
     Ok(PartitionBackup::Found {
         manifest,
         damaged,
-        has_kept: !kept.is_empty(),
+        kept: kept.into_iter().map(|it| it.summary).collect(),
+        is_selected: number.is_some(),
     })
 }
 
 async fn without_manifest(
     store: &Store,
     directory: BackupDirectory,
-    selection: BackupSelection,
+    selection: &BackupSelection,
     reason: String,
 ) -> io::Result<PartitionBackup> {
     let salvaged = if selection.accepts_loss {
@@ -191,7 +199,8 @@ async fn without_manifest(
     Ok(PartitionBackup::Found {
         manifest,
         damaged,
-        has_kept: false,
+        kept: Vec::new(),
+        is_selected: false,
     })
 }
 
@@ -213,10 +222,11 @@ impl TopicBackup {
                 PartitionBackup::Found {
                     manifest,
                     damaged,
-                    has_kept,
-                } if !is_tiered || manifest.end > partition.end => {
+                    kept,
+                    is_selected,
+                } if !is_tiered || *is_selected || manifest.end > partition.end => {
                     // An idle partition confirms a round without writing a manifest.
-                    let is_current = damaged.is_empty() && !*has_kept;
+                    let is_current = damaged.is_empty() && kept.is_empty();
                     *partition = RestoredPartition {
                         start: manifest.start,
                         end: manifest.end,
@@ -238,7 +248,8 @@ impl TopicBackup {
                         damage: damaged
                             .first()
                             .map(|it| format!("{} is missing or damaged", it.key)),
-                        has_kept: *has_kept,
+                        kept: kept.clone(),
+                        selected: is_selected.then_some(manifest.number),
                     };
                 }
                 PartitionBackup::Lost(reason) if !is_tiered => {
@@ -313,7 +324,8 @@ mod tests {
                 PartitionBackup::Found {
                     manifest,
                     damaged: Vec::new(),
-                    has_kept: false,
+                    kept: Vec::new(),
+                    is_selected: false,
                 }
             }
         };

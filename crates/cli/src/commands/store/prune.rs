@@ -3,8 +3,11 @@
 use clap::Args;
 use futures::{StreamExt, stream};
 use ottla_protocol::NodeId;
-use ottla_protocol::extensions::store_command::{PrunedDirectory, StoreCommand, StoreDirectory};
+use ottla_protocol::extensions::store_command::{
+    DirectoryId, PrunedDirectory, StoreCommand, StoreDirectory,
+};
 
+use super::kept::{self, KeptName, parse_kept};
 use super::session::{StoreArgs, StoreSession, partition_name, print_plan};
 use crate::countdown::Countdown;
 use crate::escape::escaped;
@@ -18,7 +21,7 @@ const DIRECTORIES_AT_ONCE: usize = 8;
 ///
 /// These are the topics that the cluster does not know, the segments that an earlier owner of the store wrote beyond
 /// the end of a partition, and the earlier backups that were kept because a partition had lost records. They are
-/// deleted at once and cannot be restored.
+/// deleted at once and cannot be restored. A kept backup is deleted only if it has been restored, or if you name it.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -29,6 +32,11 @@ pub(crate) struct PruneArgs {
     /// Delete only the objects of topics with this name
     #[arg(long)]
     topic: Option<String>,
+
+    /// Also delete these kept backups of the topic, although they were never restored
+    #[arg(long, value_name = "PARTITION:NUMBER,…", requires = "topic", value_delimiter = ',', value_parser = parse_kept)]
+    kept: Vec<KeptName>,
+
     #[command(flatten)]
     store: StoreArgs,
 }
@@ -43,11 +51,42 @@ struct PruneTarget {
 impl PruneArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let session = self.store.connect().await?;
-        let targets = find_targets(&session, self.topic.as_deref()).await?;
-        if targets.is_empty() {
+        let mut targets = find_targets(&session, &self).await?;
+        let spared = Vec::from_iter(targets.iter().flat_map(PruneTarget::spared_lines));
+        targets.retain(|it| it.found.objects > 0);
+        print_plan(&spared)?;
+        if !targets.is_empty() {
+            self.delete(&session, &targets).await?;
+        } else if spared.is_empty() {
             message!("the object store has no unexplained objects; nothing was changed");
+        }
+        if spared.is_empty() || !self.kept.is_empty() || self.store.dry_run {
             return Ok(());
         }
+        Err(CommandError::failed(
+            "kept backups that were never restored have not been deleted: restore each with `ottla store restore-topic \
+             TOPIC --kept=PARTITION:NUMBER --as NAME`, or give it up with `ottla store prune --topic TOPIC --kept \
+             PARTITION:NUMBER`",
+        ))
+    }
+
+    fn command(&self, directory: DirectoryId, dry_run: bool) -> StoreCommand {
+        let named = self
+            .kept
+            .iter()
+            .filter(|(partition, _)| *partition == directory.partition);
+        StoreCommand::Prune {
+            directory,
+            dry_run,
+            kept: named.map(|(_, number)| *number).collect(),
+        }
+    }
+
+    async fn delete(
+        &self,
+        session: &StoreSession<'_>,
+        targets: &[PruneTarget],
+    ) -> Result<(), CommandError> {
         let rows: Vec<_> = targets.iter().map(PruneTarget::row).collect();
         let heads = [
             "DIRECTORY",
@@ -68,12 +107,9 @@ impl PruneArgs {
         let (mut countdown, mut deleted) = (Countdown::start("deleting", objects as u64), 0);
         for PruneTarget {
             directory, broker, ..
-        } in &targets
+        } in targets
         {
-            let command = StoreCommand::Prune {
-                directory: directory.id,
-                dry_run: false,
-            };
+            let command = self.command(directory.id, false);
             loop {
                 let step: PrunedDirectory = session.send_to(*broker, &command).await?;
                 if step.objects == 0 {
@@ -91,10 +127,10 @@ impl PruneArgs {
 
 async fn find_targets(
     session: &StoreSession<'_>,
-    topic: Option<&str>,
+    args: &PruneArgs,
 ) -> Result<Vec<PruneTarget>, CommandError> {
     let mut directories: Vec<StoreDirectory> = session.send(&StoreCommand::ListDirectories).await?;
-    if let Some(topic) = topic {
+    if let Some(topic) = args.topic.as_deref() {
         directories.retain(|it| it.topic.as_deref() == Some(topic));
         if directories.is_empty() {
             return Err(CommandError::Failed(format!(
@@ -117,16 +153,15 @@ async fn find_targets(
             );
             return Ok(None);
         };
-        let command = StoreCommand::Prune {
-            directory: directory.id,
-            dry_run: true,
-        };
+        let command = args.command(directory.id, true);
         let found: PrunedDirectory = session.send_to(broker, &command).await?;
-        Ok::<_, CommandError>((found.objects > 0).then_some(PruneTarget {
-            directory,
-            broker,
-            found,
-        }))
+        Ok::<_, CommandError>((found.objects > 0 || !found.spared.is_empty()).then_some(
+            PruneTarget {
+                directory,
+                broker,
+                found,
+            },
+        ))
     });
     let (mut searches, mut targets) = (searches.buffered(DIRECTORIES_AT_ONCE), Vec::new());
     while let Some(target) = searches.next().await {
@@ -137,8 +172,19 @@ async fn find_targets(
 }
 
 impl PruneTarget {
+    fn spared_lines(&self) -> impl Iterator<Item = String> {
+        let (name, partition) = (partition_name(&self.directory), self.directory.id.partition);
+        let spared = self.found.spared.iter();
+        spared.map(move |it| {
+            format!(
+                "{name}: the {}, so it stays.",
+                kept::describe(partition, it)
+            )
+        })
+    }
+
     fn row(&self) -> Vec<String> {
-        let (directory, found) = (&self.directory, self.found);
+        let (directory, found) = (&self.directory, &self.found);
         vec![
             directory.id.to_string(),
             directory

@@ -9,12 +9,13 @@ use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::extensions::store_command::{
-    RestoreTopic, RestoredTopic, SourceState, StoreCommand,
+    DirectoryId, RestoreTopic, RestoredTopic, SourceState, StoreCommand,
 };
 use ottla_protocol::extensions::store_report::RestoreProgress;
 use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::{Instant, sleep};
 
+use super::kept::{self, KeptName, parse_kept};
 use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, check_loss, print_plan};
 use crate::commands::restore::jobs::continue_tables;
 use crate::countdown::Countdown;
@@ -60,9 +61,10 @@ pub(crate) struct RestoreTopicArgs {
     #[arg(long)]
     accept_loss: bool,
 
-    /// Restore the earlier backups that were kept because partitions had lost records
-    #[arg(long)]
-    kept: bool,
+    /// Restore the earlier backups that were kept because partitions had lost records: the named ones, or else the one that
+    /// reaches furthest in each partition
+    #[arg(long, value_name = "PARTITION:NUMBER,…", num_args = 0.., require_equals = true, value_delimiter = ',', value_parser = parse_kept)]
+    kept: Option<Vec<KeptName>>,
 
     #[command(flatten)]
     store: StoreArgs,
@@ -83,7 +85,8 @@ impl RestoreTopicArgs {
             name: self.name.clone().unwrap_or_else(|| self.topic.clone()),
             configs: self.config.clone(),
             accepts_loss: self.accept_loss,
-            uses_kept: self.kept,
+            uses_kept: self.kept.as_ref().is_some_and(Vec::is_empty),
+            kept: self.kept.clone().unwrap_or_default(),
             dry_run: true,
         };
         let name = escaped(&request.name);
@@ -125,9 +128,33 @@ impl RestoreTopicArgs {
         }
         wait_for_leaders(&session, &request.name, restored.partitions.len()).await?;
         continue_tables(&session.client, &readers).await?;
+        mark_restored(&session, &restored).await?;
         message!("restored topic {name}");
         Ok(())
     }
+}
+
+/// Allows `ottla store prune` to delete the kept backups that the new topic has in full.
+async fn mark_restored(
+    session: &StoreSession<'_>,
+    restored: &RestoredTopic,
+) -> Result<(), CommandError> {
+    for (partition, found) in (0..).zip(&restored.partitions) {
+        let is_whole = |number: &u64| {
+            found.missing_segments == 0 && found.kept.iter().any(|it| it.number == *number)
+        };
+        if let Some(number) = found.selected.filter(is_whole) {
+            let directory = DirectoryId {
+                topic_id: restored.source_id,
+                partition,
+                is_backup: true,
+            };
+            session
+                .send::<()>(&StoreCommand::MarkRestored { directory, number })
+                .await?;
+        }
+    }
+    Ok(())
 }
 
 fn reader_line(job: &Job) -> String {
@@ -225,8 +252,15 @@ fn backup_lines(plan: &RestoredTopic) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if plan.partitions.iter().any(|it| it.has_kept) {
-        lines.push("Some partitions have both a current and an earlier backup; --kept selects the earlier one.".to_owned());
+    for (number, partition) in (0..).zip(&plan.partitions) {
+        lines.extend(partition.kept.iter().map(|it| {
+            let next = if partition.selected == Some(it.number) {
+                "It is selected".to_owned()
+            } else {
+                format!("To restore it, use --kept={number}:{}", it.number)
+            };
+            format!("The {}. {next}.", kept::describe(number, it))
+        }));
     }
     lines
 }
