@@ -224,7 +224,9 @@ fn read_chunk(
         .read(offsets.start, CHUNK_BYTES, true, offsets.end)
         .map_err(|error| match error {
             error if error.is_corruption() => corrupt(),
-            ReadError::OffsetOutOfRange { .. } => io::ErrorKind::Interrupted.into(),
+            ReadError::OffsetOutOfRange { .. } | ReadError::Remote => {
+                io::ErrorKind::Interrupted.into()
+            }
             error => io::Error::other(error),
         })?;
     let slices: Vec<Bytes> = read.slices.into_iter().map(|it| it.bytes).collect();

@@ -11,7 +11,7 @@
 //! - `stored_log` finds the segments of a partition for a restore, and `definitions` lists the topics that can be
 //!   restored one by one.
 //! - `adoption` and `prune` do what an operator asks for with `ottla store`.
-//! - `backup` keeps copies of the partitions that are not tiered.
+//! - `backup` keeps copies of the records that are not in tiered segments.
 //! - `reader` reads remote segments through the `cache`, and `timestamps` searches them by time.
 
 pub mod adoption;

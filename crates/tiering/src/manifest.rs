@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use ottla_protocol::LeaderEpoch;
 use ottla_replication::Partition;
 use ottla_storage::{LogId, LogIndex, RemoteList, SegmentSnapshot};
 use uuid::Uuid;
@@ -57,6 +58,23 @@ pub async fn read_manifest(
     }
 }
 
+/// The part of a log that its remote list covers. `epoch` is that of the leader.
+pub(crate) fn manifest_of(outline: SegmentSnapshot, epoch: LeaderEpoch) -> SegmentSnapshot {
+    SegmentSnapshot {
+        last: Some(LogId {
+            term: epoch,
+            index: LogIndex::ZERO,
+        }),
+        next_offset: outline
+            .remote
+            .end_offset()
+            .unwrap_or_default()
+            .max(outline.log_start_offset),
+        membership: None,
+        ..outline
+    }
+}
+
 impl Copier {
     /// Returns the list that the store has a manifest of, unless it is the empty one of a topic that is not tiered.
     pub(crate) async fn write_manifest(
@@ -68,15 +86,7 @@ impl Copier {
         let (list, start) = (Arc::clone(&outline.remote), outline.log_start_offset);
         let is_needed = list.version > 0 && (log.tiering().is_some() || !list.segments.is_empty());
         if is_needed && progress.manifest != Some((list.version, start)) {
-            let manifest = SegmentSnapshot {
-                last: Some(LogId {
-                    term: progress.epoch,
-                    index: LogIndex::ZERO,
-                }),
-                next_offset: list.end_offset().unwrap_or_default().max(start),
-                membership: None,
-                ..outline
-            };
+            let manifest = manifest_of(outline, progress.epoch);
             let key = manifest_key(
                 log.identity().topic_id,
                 log.identity().partition,

@@ -1,4 +1,4 @@
-//! Backups of the topics that are not tiered, and restores from them.
+//! Backups of topics in the object store, and restores from them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -298,8 +298,8 @@ fn expired() {
     for (topic, end) in [
         ("plain", 10),
         ("plain-copy", 10),
-        ("tiered", 100),
-        ("tiered-copy", 100),
+        ("tiered", 150),
+        ("tiered-copy", 150),
     ] {
         TestTopic::existing(&at, topic).expect(0..end);
     }
@@ -408,7 +408,9 @@ fn cleanup() {
     run(&broker, "store backup");
 
     // Nothing is tiered yet, so the backup has the only copy.
-    topic.set("remote.storage.enable=true").succeed();
+    topic
+        .set("remote.storage.enable=true ottla.remote.backup=false")
+        .succeed();
     wait_for_checkpoints(&store);
     run(
         &broker,

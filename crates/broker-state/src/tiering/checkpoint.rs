@@ -92,7 +92,7 @@ async fn write_offsets(broker: &BrokerContext, tiering: &TieredStorage) -> io::R
     );
     let lacking = image
         .topics()
-        .filter(|it| !it.is_tiered() && !defaults.configs.is_backed_up(it));
+        .filter(|it| !it.is_tiered() && !defaults.configs.is_backed_up(&image, it));
     let (lacking, mut dependents) = (
         lacking.map(|it| &*it.name).collect(),
         DependentGroups::new(),

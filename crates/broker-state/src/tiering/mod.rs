@@ -5,7 +5,7 @@
 //! - `service` is what handlers read through, and `task` writes to the store. Both report their `status`.
 //! - `access` decides whether this broker may write to the store, from the `ownership` of the store and its `proof`.
 //! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
-//! - `backups` keeps copies of the topics that are not tiered. `dependents` finds the groups that need topics without one.
+//! - `backups` keeps copies of topics. `dependents` finds the groups that need topics without any copy.
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
 //! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition`.
 //! - `foundations` creates the logs that do not begin empty.

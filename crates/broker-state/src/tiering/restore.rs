@@ -210,8 +210,8 @@ fn log_advice(has_backups: bool) {
     let advice = if has_backups {
         "The cluster is restored, and the leaders now load the topics that have backups; `ottla cluster health` shows \
          their progress. Before you start applications, delete the local state of Kafka Streams and rewind the source \
-         connectors of Kafka Connect. The output of an application may be missing from tiered topics; in that case, \
-         rewind its consumer group with `ottla group reset-offsets`"
+         connectors of Kafka Connect. The output of an application may be missing from tiered topics without a backup; \
+         in that case, rewind its consumer group with `ottla group reset-offsets`"
     } else {
         "The restore is complete, but each topic was restored to a different point in time, so an \
          application's output may be missing for input that it has already consumed. In that case, rewind its \
@@ -269,7 +269,7 @@ impl<'a> ClusterRestore<'a> {
                     .map(|(index, it)| ((topic.id, index), it.start)),
             );
             empty.extend(stored.is_left_empty().then_some(&*topic.name));
-            has_backups |= stored.backup.is_some();
+            has_backups |= stored.backup.is_some() || self.backups.confirmed(topic.id) > 0;
         }
         let (image, now_ms) = (
             self.broker.metadata_cache.current(),

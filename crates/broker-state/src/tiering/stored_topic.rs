@@ -130,14 +130,15 @@ impl<'a> StoredTopic<'a> {
             partitions: Vec::new(),
             backup: None,
         };
+        let mut logs = Vec::new();
         // Objects of a topic that was tiered once are swept only by a log that has a remote list.
         if saved.is_tiered() || is_internal(&saved.name) || !names.is_empty() {
-            topic.partitions = stream::iter(0..count)
+            logs = stream::iter(0..count)
                 .map(|number| stored_partition(image, saved, number).read(store, now_ms))
                 .buffered(PARTITIONS_AT_ONCE)
-                .map_ok(|log| summarize(&log))
                 .try_collect()
                 .await?;
+            topic.partitions = logs.iter().map(summarize).collect();
         }
         if is_internal(&saved.name) {
             return Ok(topic);
@@ -161,11 +162,20 @@ impl<'a> StoredTopic<'a> {
         if is_current && (expected > 0 || backups.has_directory(saved.id)) {
             let selection = BackupSelection {
                 expected,
+                logs: if is_tiered { logs } else { Vec::new() },
                 ..BackupSelection::default()
             };
             let mut backup = backups
                 .read(store, saved.id, saved.partitions.len(), &selection)
                 .await?;
+            for found in backup.partitions.iter().filter(|_| is_tiered) {
+                if let PartitionBackup::Lost(reason) = found {
+                    tracing::warn!(
+                        target: LOGGER, topic = %saved.name, reason,
+                        "A partition of the tiered topic has lost its backup, so it ends with its last segment in the store"
+                    );
+                }
+            }
             topic.backup = backup
                 .merge_into(&mut topic.partitions, is_tiered)
                 .then_some(backup);

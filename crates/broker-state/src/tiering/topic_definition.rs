@@ -113,7 +113,7 @@ impl DefinitionWriter {
         let mut changed = Vec::new();
         for topic in image
             .topics()
-            .filter(|topic| topic.is_tiered() || current.configs.is_backed_up(topic))
+            .filter(|topic| topic.is_tiered() || current.configs.is_backed_up(&image, topic))
         {
             let json =
                 serde_json::to_vec(&TopicDefinition::with_defaults(topic, defaults.clone()))?;

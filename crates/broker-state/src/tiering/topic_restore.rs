@@ -76,6 +76,10 @@ pub(super) async fn restore(
         )));
     }
     let found = read_source(commands, &image, &backups, source, &request).await?;
+    let source = &SourceTopic {
+        is_tiered: !found.logs.is_empty(),
+        ..source.clone()
+    };
     let (configs, disabled_ms) = configs_for(commands, peer, source, &request, &found.partitions)?;
     result.disabled_retention_ms = disabled_ms;
     let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
@@ -174,20 +178,38 @@ async fn read_source(
     if source.is_tiered {
         let count = partition_count(&store.list(&topic_directory(source.id.0)).await?, known);
         let logs = stream::iter(0..count).map(|number| read_log(commands, image, source, number));
-        (found.logs, found.partitions) = logs.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
+        found.logs = logs.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
+        found.partitions = found.logs.iter().map(summarize).collect();
     }
-    if source.has_backup {
-        let selection = BackupSelection {
-            expected: usize::MAX,
-            uses_kept: request.uses_kept,
-            numbers: request.kept.iter().copied().collect(),
-            accepts_loss: request.accepts_loss,
-        };
-        let mut backup = backups.read(store, source.id, known, &selection).await?;
-        found.backup = backup
-            .merge_into(&mut found.partitions, source.is_tiered)
-            .then_some(backup);
+    if !source.has_backup {
+        return Ok(found);
     }
+    let selection = BackupSelection {
+        expected: usize::MAX,
+        uses_kept: request.uses_kept,
+        numbers: request.kept.iter().copied().collect(),
+        logs: found.logs.clone(),
+        accepts_loss: request.accepts_loss,
+    };
+    let mut backup = backups.read(store, source.id, known, &selection).await?;
+    if !backup.merge_into(&mut found.partitions, source.is_tiered) {
+        return Ok(found);
+    }
+    let shares_segments = backup
+        .manifests()
+        .flatten()
+        .any(|it| !it.tiered_segments().is_empty());
+    if source.is_tiered || shares_segments {
+        found
+            .logs
+            .resize_with(found.partitions.len(), StoredLog::default);
+    }
+    for (log, manifest) in found.logs.iter_mut().zip(backup.manifests()) {
+        if let Some(manifest) = manifest {
+            log.manifest = manifest.tiered.clone().unwrap_or_default();
+        }
+    }
+    found.backup = Some(backup);
     Ok(found)
 }
 
@@ -290,7 +312,7 @@ async fn read_log(
     image: &MetadataImage,
     source: &SourceTopic,
     number: i32,
-) -> io::Result<(StoredLog, RestoredPartition)> {
+) -> io::Result<StoredLog> {
     let stored = match image.topic_by_id(source.id) {
         Some(topic) => stored_partition(image, topic, number),
         None => StoredPartition {
@@ -307,10 +329,6 @@ async fn read_log(
     };
     let store = &commands.tiering.store;
     let mut log = stored.read(store, commands.broker.clock.now_ms()).await?;
-    let missing_segments = log.skip_missing_start(store, number).await?;
-    let partition = RestoredPartition {
-        missing_segments,
-        ..summarize(&log)
-    };
-    Ok((log, partition))
+    log.missing_segments = log.skip_missing_start(store, number).await?;
+    Ok(log)
 }

@@ -40,8 +40,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Boolean,
         Some("false"),
         SettingValidator::Any,
-        "Whether the topics that are not tiered, such as compacted topics, are backed up to the object store. Each \
-         topic can override this with the config of the same name.",
+        "Whether topics are backed up to the object store. Each topic can override this with the config of the same \
+         name.",
     ),
     SettingDefinition::new(
         "ottla.remote.backup.interval.ms",

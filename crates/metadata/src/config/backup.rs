@@ -7,7 +7,8 @@ use super::{
     ConfigType, ConfigValidator, ConfigVisibility, Governs, Synonym, TopicConfigDefaults,
     TopicConfigKey, Unit, is_true,
 };
-use crate::image::{Configs, TopicImage};
+use crate::image::{Configs, MetadataImage, TopicImage};
+use crate::record::TIERED_BACKUPS_LEVEL;
 use crate::topic_name::is_internal;
 
 /// The ID of the topic whose backup is being restored into this one. Only the controller sets and removes it.
@@ -26,7 +27,7 @@ pub(super) const ENABLED: TopicConfigKey = TopicConfigKey {
     visibility: ConfigVisibility::WhereSet,
     governs: Governs::Uploads,
     documentation: "Whether the topic is backed up to the object store at ottla.remote.url, so that it can be restored from \
-                    there. All records also stay on the brokers' disks. It has no effect on tiered and internal topics.",
+                    there. All records also stay on the brokers' disks. It has no effect on internal topics.",
 };
 pub(super) const SOURCE: TopicConfigKey = TopicConfigKey {
     name: BACKUP_SOURCE,
@@ -46,10 +47,11 @@ pub fn backup_source(configs: &Configs) -> Option<TopicId> {
 
 impl TopicConfigDefaults {
     /// Whether the topic's leaders keep a backup of it in the object store.
-    pub fn is_backed_up(&self, topic: &TopicImage) -> bool {
+    pub fn is_backed_up(&self, image: &MetadataImage, topic: &TopicImage) -> bool {
         let own = topic.configs.get(BACKUP);
         let is_on = own.map_or_else(|| self.backs_up_by_default(), |it| is_true(Some(it)));
-        is_on && !topic.is_tiered() && !is_internal(&topic.name)
+        let is_possible = !topic.is_tiered() || image.broker_below(TIERED_BACKUPS_LEVEL).is_none();
+        is_on && is_possible && !is_internal(&topic.name)
     }
 
     pub fn backs_up_by_default(&self) -> bool {

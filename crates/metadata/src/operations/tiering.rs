@@ -46,7 +46,7 @@ pub enum AlterStore {
         id: Uuid,
     },
     SetPaused(bool),
-    /// Precedes the first backup of a topic that is not tiered.
+    /// Precedes the first backup of a topic.
     BeginBackups,
     /// All partitions of the topic have been restored from a backup.
     FinishRestore(TopicId),

@@ -3,9 +3,10 @@
 //! A program stops when it reads a record that it does not know. So each broker registers the newest level that it reads, and
 //! nothing writes a record of a level that some registered broker does not read.
 //!
-//! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic config
-//! `ottla.earlier.partition.counts`, and the claims of switchovers. All other records have level 10 or lower. A stored registration
-//! can name a lower level, but its broker can only come back with a program that reads level 10.
+//! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic configs
+//! `ottla.earlier.partition.counts` and `ottla.grown.at.ms`, and the claims of switchovers. Its brokers also back up tiered topics.
+//! All other records have level 10 or lower. A stored registration can name a lower level, but its broker can only come back with
+//! a program that reads level 10.
 
 /// The newest record level that this program reads.
 pub const RECORD_LEVEL: i16 = 11;
@@ -18,3 +19,6 @@ pub(crate) const EARLIER_COUNTS_LEVEL: i16 = 11;
 
 /// An older controller would accept the changes of a switchover that a later command has undone.
 pub(crate) const SWITCHOVER_LEVEL: i16 = 11;
+
+/// An older leader would never confirm a round of backups for a tiered partition.
+pub(crate) const TIERED_BACKUPS_LEVEL: i16 = 11;

@@ -41,7 +41,7 @@ pub use config::ConfigRecord;
 pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
-pub(crate) use level::{EARLIER_COUNTS_LEVEL, SWITCHOVER_LEVEL};
+pub(crate) use level::{EARLIER_COUNTS_LEVEL, SWITCHOVER_LEVEL, TIERED_BACKUPS_LEVEL};
 pub use level::{RECORD_LEVEL, RECORD_LEVEL_MIN};
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;

@@ -61,7 +61,7 @@ pub struct StoreProof {
     pub previous: Option<Uuid>,
 }
 
-/// The cluster has begun to back up topics that are not tiered. It precedes the first backup.
+/// The cluster has begun to back up topics. It precedes the first backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreBackupsRecord;
 

@@ -41,7 +41,7 @@ pub struct StoreReport {
     pub dependent_groups: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// The rounds in which the topics that are not tiered are backed up.
+/// The rounds in which topics are backed up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BackupReport {

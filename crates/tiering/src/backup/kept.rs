@@ -34,7 +34,7 @@ impl BackupDirectory {
             };
             let summary = KeptBackup {
                 number,
-                offsets: manifest.as_ref().map(|it| it.start..it.end),
+                offsets: manifest.as_ref().map(|it| it.log_start()..it.end),
                 time_ms: manifest.as_ref().map_or(0, |it| it.time_ms),
                 was_restored: store
                     .size(&restored_in(&self.path(), number))

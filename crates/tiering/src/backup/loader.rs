@@ -84,7 +84,7 @@ impl BackupLoader {
         let mut appender = Appender {
             partition,
             epoch,
-            start: plan.start,
+            start: plan.log_start(),
             end: partition.watermarks().log_end_offset,
             uncommitted: VecDeque::new(),
             uncommitted_bytes: 0,

@@ -1,4 +1,5 @@
-//! The manifest of a backup: an envelope `OTBM` of version 1 with these fields, big-endian.
+//! The manifest of a backup: an envelope `OTBM` with these fields, big-endian. It has version 2 if it has the last field, and
+//! otherwise version 1.
 //!
 //! | field | bytes |
 //! |---|---|
@@ -8,6 +9,7 @@
 //! | `exact_from` and `compacted_to` | 8, 8 |
 //! | whether it is the plan of a restore | 1 |
 //! | the numbers of the kept manifests | 4 + 8 each |
+//! | the manifest of the tiered segments that precede the objects | 4 + its size |
 
 use std::sync::Arc;
 
@@ -20,11 +22,13 @@ use ottla_storage::{RemoteList, RemoteSegment, SegmentSnapshot};
 
 const MAGIC: [u8; 4] = *b"OTBM";
 const VERSION: u16 = 1;
+/// A program that took such a backup for the whole log would restore only its end.
+const TIERED_VERSION: u16 = 2;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BackupManifest {
     pub number: u64,
-    /// The log start offset. The first object can begin before it.
+    /// The log start offset, or the end of the tiered segments. The first object can begin before it.
     pub start: Offset,
     pub end: Offset,
     /// Ascending, and without gaps between them.
@@ -42,6 +46,8 @@ pub struct BackupManifest {
     pub is_restore_plan: bool,
     /// Earlier manifests that the log did not continue. They may have the only copy of their records.
     pub kept: Vec<u64>,
+    /// The tiered segments that the log had, which end at `start`. The backup only names them.
+    pub tiered: Option<SegmentSnapshot>,
 }
 
 /// Tells whether a log has the same records as a backup, or only the same offsets.
@@ -77,6 +83,30 @@ impl LastBatch {
 }
 
 impl BackupManifest {
+    /// The log start offset.
+    pub fn log_start(&self) -> Offset {
+        self.tiered
+            .as_ref()
+            .map_or(self.start, |it| it.log_start_offset)
+    }
+
+    /// The tiered segments that have records of the log.
+    pub fn tiered_segments(&self) -> &[RemoteSegment] {
+        self.tiered
+            .as_ref()
+            .map_or(&[], |it| it.remote.segments_from(it.log_start_offset))
+    }
+
+    /// Lets the backup continue the newest tiered segments in the store, if they end within it. Those that it names itself
+    /// may have expired since.
+    pub fn follow(&mut self, stored: &SegmentSnapshot) {
+        if stored.remote.version > 0 && (self.start..self.end).contains(&stored.next_offset) {
+            self.advance_start(stored.next_offset);
+            self.exact_from = self.exact_from.min(self.start);
+            self.tiered = Some(stored.clone());
+        }
+    }
+
     pub fn size_bytes(&self) -> u64 {
         self.objects.iter().map(|it| it.size_bytes).sum()
     }
@@ -113,12 +143,18 @@ impl BackupManifest {
         }
         body.put_u8(self.is_restore_plan.into());
         put_list(&mut body, &self.kept, |to, number| to.put_u64(*number));
-        encode_envelope(MAGIC, VERSION, &body)
+        let Some(tiered) = &self.tiered else {
+            return encode_envelope(MAGIC, VERSION, &body);
+        };
+        put_bytes(&mut body, &tiered.encode());
+        encode_envelope(MAGIC, TIERED_VERSION, &body)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<BackupManifest, MalformedData> {
-        let from = &mut decode_envelope(MAGIC, VERSION, bytes)?;
-        let outline = SegmentSnapshot::decode(&get_bytes(from)?).map_err(|_| MalformedData)?;
+        let tiered = decode_envelope(MAGIC, TIERED_VERSION, bytes);
+        let is_tiered = tiered.is_ok();
+        let from = &mut tiered.or_else(|_| decode_envelope(MAGIC, VERSION, bytes))?;
+        let outline = get_snapshot(from)?;
         let manifest = BackupManifest {
             number: outline.remote.version,
             start: outline.log_start_offset,
@@ -135,6 +171,7 @@ impl BackupManifest {
             compacted_to: Offset(from.try_get_i64()?),
             is_restore_plan: from.try_get_u8()? != 0,
             kept: get_list(from, 8, |from| Ok(from.try_get_u64()?))?,
+            tiered: is_tiered.then(|| get_snapshot(from)).transpose()?,
         };
         manifest
             .is_complete()
@@ -154,7 +191,15 @@ impl BackupManifest {
         (Offset::ZERO..=self.start).contains(&first)
             && self.start <= self.end
             && covered == Some(self.end)
+            && self
+                .tiered
+                .as_ref()
+                .is_none_or(|it| it.next_offset == self.start)
     }
+}
+
+fn get_snapshot(from: &mut &[u8]) -> Result<SegmentSnapshot, MalformedData> {
+    SegmentSnapshot::decode(&get_bytes(from)?).map_err(|_| MalformedData)
 }
 
 #[cfg(test)]
@@ -211,6 +256,38 @@ pub(super) mod tests {
             flipped[bit / 8] ^= 1 << (bit % 8);
             assert!(BackupManifest::decode(&flipped).is_err(), "bit {bit}");
             assert!(BackupManifest::decode(&bytes[..bit / 8]).is_err());
+        }
+    }
+
+    /// One segment for each ten offsets.
+    pub(in crate::backup) fn tiered(start: i64, end: i64) -> SegmentSnapshot {
+        SegmentSnapshot {
+            log_start_offset: Offset(start),
+            next_offset: Offset(end),
+            remote: Arc::new(RemoteList {
+                version: 1,
+                local_start_offset: Offset::ZERO,
+                segments: manifest(&vec![1; end as usize / 10]).objects,
+            }),
+            ..SegmentSnapshot::default()
+        }
+    }
+
+    #[test]
+    fn a_backup_follows_only_tiered_segments_that_end_within_it() {
+        for (end, expected) in [(0, (10, 2)), (10, (3, 2)), (20, (3, 1)), (30, (10, 2))] {
+            let mut backup = manifest(&[1; 3]);
+            backup.advance_start(Offset(10));
+            backup.follow(&tiered(end.min(3), end));
+            assert_eq!(
+                (backup.log_start().0, backup.objects.len()),
+                expected,
+                "{end}"
+            );
+            let bytes = backup.encode();
+            let is_released = decode_envelope(MAGIC, VERSION, &bytes).is_ok();
+            assert_eq!(is_released, backup.tiered.is_none());
+            assert_eq!(BackupManifest::decode(&bytes).ok(), Some(backup));
         }
     }
 

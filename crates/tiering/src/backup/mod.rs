@@ -1,4 +1,5 @@
-//! Backups of the partitions that are not tiered. All records stay on the disks, and only a restore reads a backup.
+//! Backups of partitions. All their records stay on the disks, and only a restore reads a backup. The backup of a tiered
+//! partition names its segments in the store, and has only the records that follow them.
 //!
 //! A backup is one full copy of the log, followed by increments. A numbered manifest lists their objects, and the highest
 //! number counts. Every manifest describes a state that the partition really had. Backups are not part of the Raft log.

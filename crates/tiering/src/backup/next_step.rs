@@ -1,6 +1,7 @@
 //! What a leader uploads next for a backup that its log continues. Pure.
 
 use ottla_protocol::Offset;
+use ottla_storage::SegmentSnapshot;
 
 use super::manifest::BackupManifest;
 
@@ -13,8 +14,11 @@ const SMALL_OBJECTS_MAX: usize = 1_000;
 const FULL_COPY_AGE_MS_MAX: i64 = 7 * 24 * 3_600_000;
 
 /// The log of the leader at one moment.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct LogFacts {
+    /// The part of a tiered log that is in the store already.
+    pub(super) tiered: Option<SegmentSnapshot>,
+    /// The log start offset, or the end of that part.
     pub(super) start: Offset,
     /// Below it, all records are committed and all transactions have ended.
     pub(super) stable_end: Offset,
@@ -39,7 +43,15 @@ pub(super) fn next_step(
     log: &LogFacts,
     compaction_lag_ms: i64,
 ) -> BackupStep {
-    let is_unchanged = (backup.start, backup.end) == (log.start, log.stable_end);
+    let has_same_segments = match (&backup.tiered, &log.tiered) {
+        (Some(old), Some(new)) => {
+            old.log_start_offset == new.log_start_offset
+                && old.remote.segments == new.remote.segments
+        }
+        (old, new) => old.is_none() && new.is_none(),
+    };
+    let is_unchanged =
+        has_same_segments && (backup.start, backup.end) == (log.start, log.stable_end);
     let live = &backup.objects[backup
         .objects
         .partition_point(|it| it.next_offset <= log.start)..];
@@ -48,6 +60,7 @@ pub(super) fn next_step(
         && log.time_ms.saturating_sub(backup.full_copy_ms)
             >= compaction_lag_ms.min(FULL_COPY_AGE_MS_MAX);
     if (backup.end <= log.start && !is_unchanged)
+        || log.start < backup.start
         || live.iter().map(|it| it.size_bytes).sum::<u64>() > log.size_bytes.saturating_mul(2)
         || has_erased_values
         || small.count() > SMALL_OBJECTS_MAX
@@ -70,12 +83,13 @@ pub(super) fn next_step(
 mod tests {
     use super::BackupStep::{FullCopy, Increment, Nothing};
     use super::*;
-    use crate::backup::manifest::tests::manifest;
+    use crate::backup::manifest::tests::{manifest, tiered};
 
     const PLAIN: BackupStep = Increment { merged_from: None };
 
     fn log(start: i64, stable_end: i64, size_bytes: u64) -> LogFacts {
         LogFacts {
+            tiered: None,
             start: Offset(start),
             stable_end: Offset(stable_end),
             size_bytes,
@@ -106,6 +120,24 @@ mod tests {
             );
         }
         assert_eq!(next_step(&manifest(&[]), &log(0, 0, 0), i64::MAX), Nothing);
+    }
+
+    #[test]
+    fn the_backup_of_a_tiered_log_has_what_follows_its_segments() {
+        let mut backup = manifest(&[100; 3]);
+        backup.follow(&tiered(0, 10));
+        for (what, segments, start, expected) in [
+            ("idle", Some(tiered(0, 10)), 10, Nothing),
+            ("trimmed", Some(tiered(5, 10)), 10, PLAIN),
+            ("a further segment", Some(tiered(0, 20)), 20, PLAIN),
+            ("no longer tiered", None, 0, FullCopy),
+        ] {
+            let log = LogFacts {
+                tiered: segments,
+                ..log(start, 30, 300)
+            };
+            assert_eq!(next_step(&backup, &log, i64::MAX), expected, "{what}");
+        }
     }
 
     #[test]

@@ -115,19 +115,28 @@ impl BackupManifest {
         target.create(store, &plan).await
     }
 
-    /// Makes the outline of a log that of one which is empty, and into which this plan is loaded.
+    /// Makes the outline of a log that of one into which this plan is loaded. It has only the plan's tiered segments.
     pub fn begin_log(&self, outline: &mut SegmentSnapshot) {
-        let first = self
-            .objects
-            .first()
-            .map_or(self.start, |it| it.object.base_offset);
-        (outline.log_start_offset, outline.next_offset) = (first, first);
-        outline.epochs.clear();
+        let list = Arc::make_mut(&mut outline.remote);
+        list.segments = self.tiered_segments().to_vec();
+        if let Some(tiered) = self.tiered.as_ref().filter(|_| !list.segments.is_empty()) {
+            list.version = list.version.max(tiered.remote.version);
+            (outline.log_start_offset, outline.next_offset) =
+                (tiered.log_start_offset, tiered.next_offset);
+            outline.epochs.clone_from(&tiered.epochs);
+            outline.last = outline.last.max(tiered.last);
+        } else {
+            let first = self
+                .objects
+                .first()
+                .map_or(self.start, |it| it.object.base_offset);
+            (outline.log_start_offset, outline.next_offset) = (first, first);
+            outline.epochs.clear();
+        }
         outline.last = outline.last.max(Some(LogId {
             term: self.last_batch.epoch,
             index: LogIndex::ZERO,
         }));
-        Arc::make_mut(&mut outline.remote).segments.clear();
     }
 }
 

@@ -22,6 +22,7 @@ use super::next_step::{BackupStep, LogFacts, next_step};
 use crate::copy::{CopiedObject, ObjectContent};
 use crate::layout::backup_segment_key;
 use crate::leader::Copier;
+use crate::manifest::manifest_of;
 use crate::store::{Store, StoreResult, count};
 
 const OBJECT_BYTES_MAX: u64 = if cfg!(ottla_sim) { 1 << 10 } else { 256 << 20 };
@@ -205,13 +206,17 @@ impl Copier {
             self.clock.now_ms(),
             partition.watermarks(),
         );
+        let epoch = partition.leading_epoch().ok_or_else(interrupted)?;
         blocking(move || {
+            let tiered = log.tiering().map(|_| manifest_of(log.outline(), epoch));
+            let start = tiered
+                .as_ref()
+                .map_or(marks.log_start_offset, |it| it.next_offset);
             Ok(LogFacts {
-                start: marks.log_start_offset,
+                tiered,
+                start,
                 // The watermarks hide the records of a partition that is held because its topic grows.
-                stable_end: log
-                    .last_stable_offset(marks.high_watermark)
-                    .max(marks.log_start_offset),
+                stable_end: log.last_stable_offset(marks.high_watermark).max(start),
                 size_bytes: log.size_bytes(),
                 compacted_to: log.compacted_to()?,
                 time_ms,
@@ -241,6 +246,7 @@ impl Copier {
                 let mut next = BackupManifest {
                     end,
                     time_ms: log.time_ms,
+                    tiered: log.tiered.clone(),
                     ..previous.clone()
                 };
                 next.objects.retain(|it| it.next_offset <= from);
@@ -292,9 +298,15 @@ impl Copier {
             objects,
             time_ms: log.time_ms,
             full_copy_ms: log.time_ms,
-            exact_from: if has_holes { log.stable_end } else { log.start },
+            // A tiered log is not compacted.
+            exact_from: if has_holes && log.tiered.is_none() {
+                log.stable_end
+            } else {
+                log.start
+            },
             compacted_to: log.compacted_to,
             kept: previous.kept.clone(),
+            tiered: log.tiered,
             ..BackupManifest::default()
         })
     }
@@ -456,7 +468,7 @@ async fn last_batch(partition: &Partition, end: Offset) -> io::Result<Option<Las
     })
 }
 
-/// The header of the first batch that ends after the start of these offsets, and not after their end.
+/// The header of the first local batch that ends after the start of these offsets, and not after their end.
 async fn batch_at(
     partition: &Partition,
     offsets: Range<Offset>,
@@ -467,6 +479,7 @@ async fn batch_at(
             .slices
             .first()
             .and_then(|it| BatchHeader::parse(&it.bytes))),
+        Err(ReadError::Remote) => Ok(None),
         Err(ReadError::OffsetOutOfRange { .. }) => Err(interrupted()),
         Err(error) => Err(io::Error::other(error)),
     }

@@ -1,4 +1,4 @@
-//! The controller deletes the backup of a topic that was deleted, was switched off, or has become tiered.
+//! The controller deletes the backup of a topic that was deleted or switched off.
 
 use std::io;
 
@@ -24,7 +24,8 @@ pub(in crate::tiering) async fn sweep_backups(
             tasks.broker.dynamic_config.topic_defaults(),
         );
         let is_used = |topic: &TopicImage| {
-            defaults.configs.is_backed_up(topic) || backup_source(&topic.configs).is_some()
+            defaults.configs.is_backed_up(&current, topic)
+                || backup_source(&topic.configs).is_some()
         };
         let is_needed = match (
             current.topic_by_id(TopicId(id)),
@@ -49,7 +50,7 @@ pub(in crate::tiering) async fn sweep_backups(
     Ok(unknown)
 }
 
-/// Whether the backup of a topic that has become tiered has records that its segments in the store lack.
+/// Whether the backup of a tiered topic has records that its segments in the store lack.
 async fn reaches_beyond_segments(store: &Store, topic: &TopicImage) -> io::Result<bool> {
     for directory in BackupDirectory::all_of(store, topic.id.0).await? {
         let tiered = read_manifest(store, topic.id.0, directory.partition).await?;

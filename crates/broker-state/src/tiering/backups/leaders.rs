@@ -49,7 +49,7 @@ fn duty_of(tasks: &StoreTasks, (topic_id, number): PartitionId) -> Option<Duty> 
             .dynamic_config
             .topic_defaults()
             .configs
-            .is_backed_up(topic),
+            .is_backed_up(&image, topic),
     };
     (duty.is_backed_up || duty.restored_end.is_some()).then_some(duty)
 }

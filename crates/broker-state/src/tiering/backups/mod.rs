@@ -1,4 +1,4 @@
-//! Backups of the topics that are not tiered. What concerns one partition's objects is in `ottla_tiering::backup`.
+//! Backups of topics. What concerns one partition's objects is in `ottla_tiering::backup`.
 //!
 //! The controller runs *rounds*. It first reads the offsets of groups, then has every leader back up its partitions, and
 //! then saves those offsets. A restored group may therefore repeat work, but it skips no input whose results are lost.

@@ -61,7 +61,7 @@ impl BrokerContext {
                     .dynamic_config
                     .topic_defaults()
                     .configs
-                    .is_backed_up(topic)
+                    .is_backed_up(&self.metadata_cache.current(), topic)
                 && self.metadata_cache.current().has_used_backups()
         }) else {
             return false;

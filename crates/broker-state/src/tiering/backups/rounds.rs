@@ -59,7 +59,7 @@ pub(super) fn backed_up_topics(
     let defaults = broker.dynamic_config.topic_defaults();
     let topics = image
         .topics()
-        .filter(|topic| defaults.configs.is_backed_up(topic));
+        .filter(|topic| defaults.configs.is_backed_up(image, topic));
     topics
         .map(|topic| (topic.id, topic.partitions.len()))
         .collect()

@@ -6,11 +6,11 @@ use std::io::{self, ErrorKind};
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_protocol::extensions::store_command::{KeptBackup, RestoredPartition};
 use ottla_protocol::{Offset, TopicId};
-use ottla_tiering::Store;
 use ottla_tiering::backup::{
     BackupDirectory, BackupManifest, DamagedObject, StoredBackupTopic, list_topics,
 };
 use ottla_tiering::layout::backup_topic_directory;
+use ottla_tiering::{Store, StoredLog};
 use uuid::Uuid;
 
 use super::saved_round::SavedRound;
@@ -32,6 +32,8 @@ pub(in crate::tiering) enum PartitionBackup {
     Found {
         manifest: BackupManifest,
         damaged: Vec<DamagedObject>,
+        /// How many of the tiered segments that the manifest names are missing.
+        missing_segments: usize,
         kept: Vec<KeptBackup>,
         /// The manifest is not the newest, but one that the request has selected.
         is_selected: bool,
@@ -56,6 +58,8 @@ pub(in crate::tiering) struct BackupSelection {
     pub(in crate::tiering) uses_kept: bool,
     /// The number of the manifest of each partition that is not to use its newest one.
     pub(in crate::tiering) numbers: BTreeMap<i32, u64>,
+    /// What the store has of each partition's tiered segments. The newest manifest continues them.
+    pub(in crate::tiering) logs: Vec<StoredLog>,
     /// Every byte is checked, and the backup ends before the first damaged object.
     pub(in crate::tiering) accepts_loss: bool,
 }
@@ -155,9 +159,13 @@ async fn read_partition(
             .map(|it| it.summary.number)
             .or(intact.max_by_key(|it| it.end).map(|it| it.number));
     }
-    if let Some(number) = number {
-        manifest = directory.read_kept(store, number).await?;
-    }
+    let missing_segments = match number {
+        Some(number) => {
+            manifest = directory.read_kept(store, number).await?;
+            skip_missing_segments(store, directory, &mut manifest).await?
+        }
+        None => selection.follow_log(directory, &mut manifest),
+    };
     let damaged = manifest
         .damaged_objects(store, directory.partition, selection.accepts_loss)
         .await?;
@@ -167,9 +175,39 @@ async fn read_partition(
     Ok(PartitionBackup::Found {
         manifest,
         damaged,
+        missing_segments,
         kept: kept.into_iter().map(|it| it.summary).collect(),
         is_selected: number.is_some(),
     })
+}
+
+/// Returns how many of the tiered segments of an earlier manifest are missing.
+async fn skip_missing_segments(
+    store: &Store,
+    directory: BackupDirectory,
+    backup: &mut BackupManifest,
+) -> io::Result<usize> {
+    let Some(manifest) = backup.tiered.take() else {
+        return Ok(0);
+    };
+    let mut log = StoredLog {
+        manifest,
+        ..StoredLog::default()
+    };
+    let missing = log.skip_missing_start(store, directory.partition).await?;
+    backup.tiered = Some(log.manifest);
+    Ok(missing)
+}
+
+impl BackupSelection {
+    /// Returns how many of the partition's tiered segments are missing.
+    fn follow_log(&self, directory: BackupDirectory, backup: &mut BackupManifest) -> usize {
+        let Some(log) = self.logs.get(directory.partition.unsigned_abs() as usize) else {
+            return 0;
+        };
+        backup.follow(&log.manifest);
+        log.missing_segments
+    }
 }
 
 async fn without_manifest(
@@ -186,6 +224,7 @@ async fn without_manifest(
     let Some(mut manifest) = salvaged else {
         return Ok(PartitionBackup::Lost(reason));
     };
+    let missing_segments = selection.follow_log(directory, &mut manifest);
     let mut damaged = manifest
         .damaged_objects(store, directory.partition, true)
         .await?;
@@ -199,6 +238,7 @@ async fn without_manifest(
     Ok(PartitionBackup::Found {
         manifest,
         damaged,
+        missing_segments,
         kept: Vec::new(),
         is_selected: false,
     })
@@ -222,25 +262,20 @@ impl TopicBackup {
                 PartitionBackup::Found {
                     manifest,
                     damaged,
+                    missing_segments,
                     kept,
                     is_selected,
                 } if !is_tiered || *is_selected || manifest.end > partition.end => {
                     // An idle partition confirms a round without writing a manifest.
                     let is_current = damaged.is_empty() && kept.is_empty();
+                    let segments = manifest.tiered_segments().iter().chain(&manifest.objects);
+                    let times = segments.map(|it| it.max_timestamp).filter(|it| *it >= 0);
                     *partition = RestoredPartition {
-                        start: manifest.start,
+                        start: manifest.log_start(),
                         end: manifest.end,
-                        newest_ms: manifest
-                            .objects
-                            .iter()
-                            .map(|it| it.max_timestamp)
-                            .rfind(|it| *it >= 0),
-                        oldest_ms: manifest
-                            .objects
-                            .iter()
-                            .map(|it| it.max_timestamp)
-                            .find(|it| *it >= 0),
-                        missing_segments: damaged.len(),
+                        newest_ms: times.clone().next_back(),
+                        oldest_ms: times.clone().next(),
+                        missing_segments: damaged.len() + *missing_segments,
                         backup_ms: self
                             .round_ms
                             .filter(|_| is_current)
@@ -272,15 +307,17 @@ impl TopicBackup {
         is_used
     }
 
+    /// The manifest from which each partition is loaded.
+    pub(in crate::tiering) fn manifests(&self) -> impl Iterator<Item = Option<&BackupManifest>> {
+        self.partitions.iter().map(|partition| match partition {
+            PartitionBackup::Found { manifest, .. } => Some(manifest),
+            PartitionBackup::Unused | PartitionBackup::Lost(_) => None,
+        })
+    }
+
     /// The topic whose directory has the objects. It is another one if the backup is itself the plan of a restore.
     pub(in crate::tiering) fn source(&self) -> TopicId {
-        let objects = self
-            .partitions
-            .iter()
-            .flat_map(|partition| match partition {
-                PartitionBackup::Found { manifest, .. } => &manifest.objects[..],
-                PartitionBackup::Unused | PartitionBackup::Lost(_) => &[],
-            });
+        let objects = self.manifests().flatten().flat_map(|it| &it.objects);
         let mut topics = objects.map(|it| TopicId(it.object.topic_id));
         topics
             .find(|it| *it != self.topic_id)
@@ -324,6 +361,7 @@ mod tests {
                 PartitionBackup::Found {
                     manifest,
                     damaged: Vec::new(),
+                    missing_segments: 0,
                     kept: Vec::new(),
                     is_selected: false,
                 }

@@ -208,7 +208,7 @@ impl DumpSession<'_> {
         manifest: &BackupManifest,
         is_kept: bool,
     ) -> Result<(), CommandError> {
-        let (start, end, bytes) = (manifest.start, manifest.end, manifest.size_bytes());
+        let (start, end, bytes) = (manifest.log_start(), manifest.end, manifest.size_bytes());
         let (kind, time) = (
             if is_kept { "kept backup" } else { "backup" },
             format_timestamp(manifest.time_ms),
@@ -222,7 +222,7 @@ impl DumpSession<'_> {
             &object,
         )?;
         let key_of = |segment: &RemoteSegment| backup_segment_key(segment.object, partition);
-        self.remote_segments(store, name, &manifest.objects, key_of, Some(start))
+        self.remote_segments(store, name, &manifest.objects, key_of, Some(manifest.start))
             .await
     }
 

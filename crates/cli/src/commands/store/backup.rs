@@ -22,8 +22,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Back up the topics that have ottla.remote.backup=true now, and wait until that is done
 ///
 /// The brokers back up these topics every five minutes anyway. When the command succeeds, the object store has all
-/// records that were acknowledged before it began, together with the metadata and the offsets of groups. It does not
-/// upload the newest records of tiered topics.
+/// records that were acknowledged before it began, together with the metadata and the offsets of groups.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -76,7 +75,7 @@ impl BackupArgs {
                 };
             if round.partitions == 0 {
                 return Err(CommandError::failed(
-                    "no topic is backed up: set ottla.remote.backup=true on a topic that is not tiered, or on all of them \
+                    "no topic is backed up: set ottla.remote.backup=true on a topic, or on all of them \
                      with `ottla config alter broker --default --set ottla.remote.backup=true`",
                 ));
             } else if round.is_complete {
