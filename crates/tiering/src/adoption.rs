@@ -76,7 +76,7 @@ pub async fn check_backup(store: &Store, partition: &Partition) -> io::Result<Se
     }
     let mut manifests = Vec::new();
     for &number in &newest.kept {
-        match directory.read_kept(store, number).await {
+        match directory.read_earlier(store, number).await {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 check.missing.push(directory.manifest_key(number));
             }

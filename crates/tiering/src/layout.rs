@@ -13,9 +13,11 @@
 //! | `topics/TOPIC_ID/PARTITION/VERSION.manifest` | a segment snapshot with that version of the remote list |
 //! | `topics/TOPIC_ID/PARTITION/SEGMENT.deleted-TIME` | nothing: it marks that segment for deletion, at a time in ms |
 //! | `backups/TOPIC_ID/PARTITION/…` | the [backup](crate::backup) of a partition, with the same names; a version is the number of a manifest |
+//! | `backups/TOPIC_ID/PARTITION/VERSION.manifest.deleted-TIME` | nothing: it marks that manifest and all earlier ones for deletion |
 //! | `backups/TOPIC_ID/PARTITION/VERSION.restored` | nothing: the kept backup with that manifest has been restored |
 //! | `backups/TOPIC_ID.deleted-TIME` | nothing: it marks the topic's backup for deletion |
 //! | `backups/offsets` | the offsets of groups and share groups that the backups have caught up with |
+//! | `rounds/…` | the complete rounds of backups that can still be restored |
 
 use ottla_protocol::Offset;
 use ottla_storage::ObjectId;
@@ -31,6 +33,7 @@ pub const SHARE_OFFSETS: &str = "v1/share-offsets";
 pub const TOPICS: &str = "v1/topics";
 pub const BACKUPS: &str = "v1/backups";
 pub const BACKUP_OFFSETS: &str = "v1/backups/offsets";
+pub const ROUNDS: &str = "v1/rounds";
 
 /// Each restore raises the versions of the remote lists by this much, beyond all that the lost cluster has used.
 pub const VERSIONS_PER_RESTORE: u64 = 1 << 32;
@@ -112,6 +115,8 @@ pub enum StoredName {
     Marker(ObjectId, i64),
     /// What an upload for this version has left in a directory.
     Unfinished(u64),
+    /// The manifests of a backup up to this one had been replaced at this time.
+    Replaced(u64, i64),
     /// The kept backup with this manifest has been restored.
     Restored(u64),
 }
@@ -127,6 +132,7 @@ impl StoredName {
         if let Some((marked, marked_ms)) = parse_marker(name) {
             return match StoredName::parse(topic_id, marked)? {
                 StoredName::Segment(object) => Some(StoredName::Marker(object, marked_ms)),
+                StoredName::Manifest(version) => Some(StoredName::Replaced(version, marked_ms)),
                 _ => None,
             };
         }
@@ -150,6 +156,7 @@ impl StoredName {
             StoredName::Segment(object) | StoredName::Marker(object, _) => object.version,
             StoredName::Manifest(version)
             | StoredName::Unfinished(version)
+            | StoredName::Replaced(version, _)
             | StoredName::Restored(version) => version,
         }
     }
@@ -187,7 +194,7 @@ mod tests {
                 &marker_key(SEGMENT, 99),
                 Some(StoredName::Marker(OBJECT, 99)),
             ),
-            (&marker_key(MANIFEST, 99), None),
+            (&marker_key(MANIFEST, 99), Some(StoredName::Replaced(7, 99))),
             (&format!("{SEGMENT}.bak"), None),
             ("", None),
             ("notes.txt#1", None),

@@ -107,9 +107,10 @@ impl StoredPartition {
             match name {
                 StoredName::Segment(object) => present.insert(object),
                 StoredName::Marker(object, _) => marked.insert(object),
-                StoredName::Manifest(_) | StoredName::Unfinished(_) | StoredName::Restored(_) => {
-                    false
-                }
+                StoredName::Manifest(_)
+                | StoredName::Unfinished(_)
+                | StoredName::Replaced(..)
+                | StoredName::Restored(_) => false,
             };
         }
         if self.unlisted == UnlistedSegments::AcceptMarked {

@@ -187,8 +187,8 @@ pub(crate) fn verdict(
         StoredName::Segment(object) if is_old => verdict_of_unlisted(object, list, log_start),
         // The plan keeps a marker for as long as its segment waits.
         StoredName::Marker(..) => SweepVerdict::Delete,
-        // Only the directory of a backup has it.
-        StoredName::Restored(_) => SweepVerdict::Keep,
+        // Only the directory of a backup has them.
+        StoredName::Replaced(..) | StoredName::Restored(_) => SweepVerdict::Keep,
         _ if is_old => SweepVerdict::Delete,
         StoredName::Manifest(_) if log_start.is_some() => SweepVerdict::Keep,
         StoredName::Manifest(_) => SweepVerdict::Delete,
@@ -241,9 +241,10 @@ pub(crate) fn plan(
                 markers.entry(object).or_default().push((marked_ms, key))
             }
             // Manifests go first, so that none of them names a deleted segment.
-            StoredName::Manifest(_) | StoredName::Unfinished(_) | StoredName::Restored(_) => {
-                steps.push(SweepStep::Delete(key))
-            }
+            StoredName::Manifest(_)
+            | StoredName::Unfinished(_)
+            | StoredName::Replaced(..)
+            | StoredName::Restored(_) => steps.push(SweepStep::Delete(key)),
         }
     }
     for (key, object) in segments {

@@ -19,7 +19,7 @@ use crate::product::tiering::tiered_safety::{wait_for_checkpoints, wait_for_find
 pub(crate) const BACKUP: &str = "ottla.remote.backup";
 pub(crate) const INTERVAL: &str = "ottla.remote.backup.interval.ms";
 /// The cleaner compacts the topic at once, and removes its tombstones in the next pass.
-const COMPACTED: &str = "-c cleanup.policy=compact -c internal.segment.bytes=4000 -c min.cleanable.dirty.ratio=0 -c delete.retention.ms=0";
+pub(super) const COMPACTED: &str = "-c cleanup.policy=compact -c internal.segment.bytes=4000 -c min.cleanable.dirty.ratio=0 -c delete.retention.ms=0";
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
@@ -91,7 +91,7 @@ fn records(at: &str, topic: &str) -> Vec<Value> {
 }
 
 /// The newest value of each key that is not deleted.
-fn table(at: &str, topic: &str) -> BTreeMap<String, Value> {
+pub(super) fn table(at: &str, topic: &str) -> BTreeMap<String, Value> {
     let pairs = records(at, topic)
         .into_iter()
         .map(|it| (it["key"].to_string(), it["value"].clone()));
@@ -100,7 +100,7 @@ fn table(at: &str, topic: &str) -> BTreeMap<String, Value> {
     table
 }
 
-fn write(at: &str, topic: &str, keys: impl IntoIterator<Item = u32>, value: &str) {
+pub(super) fn write(at: &str, topic: &str, keys: impl IntoIterator<Item = u32>, value: &str) {
     let lines = String::from_iter(keys.into_iter().map(|key| format!("k{key}:{value}\n")));
     let line = format!("produce {topic} --key-separator : --null NULL --header by=test");
     ottla_at(at, &line).stdin(lines).succeed();
@@ -161,7 +161,7 @@ fn same_records() {
     assert_eq!(records(&at, "t").len(), 85);
 }
 
-fn group_offset(at: &str, group: &str) -> Option<i64> {
+pub(super) fn group_offset(at: &str, group: &str) -> Option<i64> {
     let topic = TestTopic::existing(at, "any");
     let found = topic
         .runtime

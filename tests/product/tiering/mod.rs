@@ -1,6 +1,7 @@
 //! Tiered storage, backups in and restores from the object store, and clones.
 
 mod backup_damage;
+mod backup_history;
 mod backup_tiered;
 pub(crate) mod backups;
 mod clones;
@@ -23,6 +24,7 @@ pub(crate) fn suite() -> Suite {
     tiered_topic_restore::add(&mut suite);
     backups::add(&mut suite);
     backup_damage::add(&mut suite);
+    backup_history::add(&mut suite);
     backup_tiered::add(&mut suite);
     clones::add(&mut suite);
     suite

@@ -80,7 +80,7 @@ fn tiered_objects_are_marked_and_stay_for_the_delay() {
     assert!(before.is_subset(&store.files(".segment")));
     offline(&["dump", &store.url()])
         .succeed()
-        .expect_text("this topic has been deleted");
+        .expect_text("topic deleted was deleted at about");
     // A restored cluster knows of the deletions too.
     broker.kill();
     let restored = start(

@@ -7,7 +7,8 @@
 //! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
 //! - `backups` keeps copies of topics. `dependents` finds the groups that need topics without any copy.
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
-//! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition`.
+//! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition` or as it
+//!   was in a `restored_round`.
 //! - `foundations` creates the logs that do not begin empty.
 
 mod access;
@@ -20,6 +21,7 @@ mod ownership;
 mod proof;
 mod restore;
 mod restored_configs;
+mod restored_round;
 mod service;
 mod share_offsets;
 mod source_topic;
@@ -29,8 +31,8 @@ mod task;
 mod topic_definition;
 mod topic_restore;
 
-pub use backups::SavedRound;
 pub(crate) use backups::{BackupQuestion, answer as answer_backup_question};
+pub use backups::{PastRound, SavedRound};
 pub use checkpoint::read_metadata;
 pub use commands::run_command;
 pub use foundations::Foundations;
@@ -39,6 +41,7 @@ pub use restore::restore;
 pub use service::{ByTime, TieredStorage};
 pub use stored_topic::{stored_partition, topics_in_store};
 pub use task::{TieringTasks, start};
+pub use topic_definition::stored_name;
 
 /// By which users set the level of these log lines.
 const LOGGER: &str = "ottla_broker::tiering";

@@ -17,7 +17,7 @@ use super::topic_definition::{DEFINITIONS_AT_ONCE, TopicDefinition};
 use super::topics_in_store;
 
 /// A topic whose objects are due for deletion within this time is not restored, so that no sweep overtakes the restore.
-const DELETION_MARGIN_MS: i64 = 60_000;
+pub(super) const DELETION_MARGIN_MS: i64 = 60_000;
 const CANDIDATES_NAMED_MAX: usize = 10;
 pub(super) const TIERED: &str = "remote.storage.enable";
 

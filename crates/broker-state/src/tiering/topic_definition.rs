@@ -90,6 +90,13 @@ impl TopicDefinition {
     }
 }
 
+/// The name of a topic whose definition is in the store.
+pub async fn stored_name(store: &Store, id: TopicId) -> io::Result<Option<String>> {
+    Ok(TopicDefinition::read_if_intact(store, id)
+        .await?
+        .map(|it| it.name))
+}
+
 /// Remembers the checksum of each definition that is in the store, so that an unchanged topic costs no request.
 #[derive(Default)]
 pub(super) struct DefinitionWriter {

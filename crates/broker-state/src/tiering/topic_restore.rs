@@ -7,9 +7,10 @@
 //! A topic that has a [backup](super::backups) is restored in the same steps, but its leaders copy the records.
 
 use std::io;
+use std::ops::Range;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use ottla_metadata::config::{JOB_PRINCIPAL, backup_source, forwarding_targets};
+use ottla_metadata::config::{JOB_PRINCIPAL, backup_source, forwarding_targets, is_true};
 use ottla_metadata::image::{Configs, MetadataImage, TopicOrigin};
 use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec};
 use ottla_network::server::ClientPeer;
@@ -24,6 +25,7 @@ use super::backups::{BackupSelection, SavedRound, StoredBackups, TopicBackup};
 use super::commands::StoreCommands;
 use super::ownership::{alter, latest_image};
 use super::restored_configs::RestoreDefaults;
+use super::restored_round::{last_round_of, manifests_of, positions, round_at};
 use super::source_topic::{SourceTopic, TIERED, find_sources, select};
 use super::stored_topic::{PARTITIONS_AT_ONCE, partition_count, summarize};
 use super::{LOGGER, stored_partition};
@@ -35,72 +37,134 @@ pub(super) async fn restore(
     request: RestoreTopic,
 ) -> io::Result<RestoredTopic> {
     let _writing = commands.begin_write().await?;
-    let StoreCommands { broker, tiering } = commands;
-    let image = latest_image(broker).await?;
-    // The round only tells how recent an idle partition's backup is.
-    let round = SavedRound::read(&tiering.store).await.unwrap_or_default();
-    let backups = StoredBackups::list(&tiering.store, round).await?;
-    let stored = find_sources(commands, &image, &backups).await?;
-    let origin = image
-        .topic(&request.name)
-        .and_then(|topic| topic.origin.as_deref());
-    let restored_from = origin
-        .filter(|it| it.is_restored)
-        .and_then(|it| it.sources.first().copied());
-    let loaded_from = image
-        .topic(&request.name)
-        .and_then(|it| Some((it.id, backup_source(&it.configs)?)));
-    // A topic that the restore of a cluster is loading is its own source.
-    let restored_from = loaded_from.map_or(restored_from, |(id, source)| {
-        (source != id).then_some(source)
-    });
-    let source = select(&stored, &request, restored_from).map_err(io::Error::other)?;
-    let mut result = RestoredTopic {
-        source_id: source.id,
-        source_state: source.state,
-        was_restored_before: restored_from == Some(source.id),
-        partitions: Vec::new(),
-        configs: Vec::new(),
-        disabled_retention_ms: None,
-    };
-    if result.was_restored_before {
-        let loading = origin
-            .filter(|_| loaded_from.is_some())
-            .map_or(0, |it| it.end_offsets.len());
-        result.partitions = vec![RestoredPartition::default(); loading];
-        return Ok(result);
-    } else if image.topic(&request.name).is_some() {
+    let store = &commands.tiering.store;
+    let image = latest_image(commands.broker).await?;
+    // Without the last round, an earlier one has the positions.
+    let backups =
+        StoredBackups::list(store, SavedRound::read(store).await.unwrap_or_default()).await?;
+    let (mut source, selected) = choose_source(commands, &image, &backups, &request).await?;
+    let was_restored_before = restored_from(&image, &request.name) == Some(source.id);
+    if image.topic(&request.name).is_some() && !was_restored_before {
         return Err(io::Error::other(format!(
             "topic {} already exists: use --as to restore the topic under another name",
             request.name
         )));
     }
-    let found = read_source(commands, &image, &backups, source, &request).await?;
-    let source = &SourceTopic {
-        is_tiered: !found.logs.is_empty(),
-        ..source.clone()
+    let mut result = RestoredTopic {
+        source_id: source.id,
+        source_state: source.state,
+        was_restored_before,
+        partitions: Vec::new(),
+        configs: Vec::new(),
+        disabled_retention_ms: None,
+        round_ms: selected.as_ref().map(|it| it.time_ms),
+        positions: Vec::new(),
     };
-    let (configs, disabled_ms) = configs_for(commands, peer, source, &request, &found.partitions)?;
-    result.disabled_retention_ms = disabled_ms;
-    let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
-    let spec = spec_for(commands, &image, source, &request.name, count, &configs);
-    (result.configs, result.partitions) = (configs.into_iter().collect(), found.partitions);
-    validate(commands, spec.clone()).await?;
-    let partitions = || result.partitions.iter();
-    if found.backup.is_none() && partitions().all(|partition| partition.newest_ms.is_none()) {
-        return Err(io::Error::other(
-            "the object store has no records of this topic",
-        ));
-    }
-    check_kept(&request, &result.partitions)?;
-    if request.dry_run {
+    // Under another name, the groups still read the original.
+    let has_former_name = request.name == source.definition.name && source.has_backup;
+    let round = match &selected {
+        None if has_former_name => {
+            last_round_of(commands, backups.round.as_ref(), source.id).await?
+        }
+        _ => selected.clone().filter(|_| has_former_name),
+    };
+    result.round_ms = result.round_ms.or(round.as_ref().map(|it| it.time_ms));
+    let positions_in = |offsets: Vec<Range<Offset>>, source: &SourceTopic| {
+        round
+            .as_ref()
+            .map(|it| positions(it, source, &offsets))
+            .unwrap_or_default()
+    };
+    if let Some(topic) = image.topic(&request.name) {
+        let ends = topic.origin.iter().flat_map(|it| &it.end_offsets);
+        let offsets = Vec::from_iter(ends.map(|end| Offset::ZERO..*end));
+        if backup_source(&topic.configs).is_some() {
+            result.partitions = vec![RestoredPartition::default(); offsets.len()];
+        }
+        result.positions = positions_in(offsets, &source);
         return Ok(result);
-    } else if !request.accepts_loss && partitions().any(|partition| partition.missing_segments > 0)
-    {
-        return Err(io::Error::other(
-            "segments of the topic are missing from the object store",
-        ));
     }
+    let found = read_source(
+        commands,
+        &image,
+        &backups,
+        &source,
+        &request,
+        selected.as_ref(),
+    )
+    .await?;
+    source.is_tiered = !found.logs.is_empty();
+    let (configs, disabled_ms) = configs_for(commands, peer, &source, &request, &found.partitions)?;
+    let count = i32::try_from(found.partitions.len()).unwrap_or(i32::MAX);
+    let spec = spec_for(commands, &image, &source, &request.name, count, &configs);
+    validate(commands, spec.clone()).await?;
+    found.check(&request)?;
+    if !request.dry_run {
+        create(commands, &source, spec, &found).await?;
+        tracing::info!(target: LOGGER, topic = request.name, source_id = %source.id, "Restored a topic from the object store");
+    }
+    result.positions = positions_in(
+        found.partitions.iter().map(|it| it.start..it.end).collect(),
+        &source,
+    );
+    result.disabled_retention_ms = disabled_ms;
+    (result.configs, result.partitions) = (configs.into_iter().collect(), found.partitions);
+    Ok(result)
+}
+
+/// The source of the topic with this name, if it shares that source's segments or is still loading its backup.
+fn restored_from(image: &MetadataImage, name: &str) -> Option<TopicId> {
+    let topic = image.topic(name)?;
+    match backup_source(&topic.configs) {
+        // A topic that the restore of a cluster is loading is its own source.
+        Some(source) => (source != topic.id).then_some(source),
+        None => topic
+            .origin
+            .as_ref()
+            .filter(|it| it.is_restored)?
+            .sources
+            .first()
+            .copied(),
+    }
+}
+
+/// If the request has a time, also returns the round of that time. The topic then has its definition of that round.
+async fn choose_source(
+    commands: StoreCommands<'_>,
+    image: &MetadataImage,
+    backups: &StoredBackups,
+    request: &RestoreTopic,
+) -> io::Result<(SourceTopic, Option<SavedRound>)> {
+    let stored = find_sources(commands, image, backups).await?;
+    let choose = |request: &RestoreTopic| {
+        select(&stored, request, restored_from(image, &request.name))
+            .cloned()
+            .map_err(io::Error::other)
+    };
+    let Some(time_ms) = request.time_ms else {
+        return Ok((choose(request)?, None));
+    };
+    let found = round_at(commands, request, time_ms).await?;
+    let source = SourceTopic {
+        is_tiered: is_true(found.definition.configs.get(TIERED)),
+        has_backup: true,
+        definition: found.definition,
+        ..choose(&RestoreTopic {
+            id: Some(found.topic_id),
+            ..request.clone()
+        })?
+    };
+    let round = found.round.read_offsets(&commands.tiering.store).await?;
+    Ok((source, Some(round)))
+}
+
+async fn create(
+    commands: StoreCommands<'_>,
+    source: &SourceTopic,
+    spec: TopicSpec,
+    found: &SourceRecords,
+) -> io::Result<()> {
+    let StoreCommands { broker, tiering } = commands;
     let (id, logs) = (spec.id, &found.logs);
     let writes = stream::iter(0..logs.len())
         .map(|number| logs[number].write_for(&tiering.store, id.0, number as i32));
@@ -117,7 +181,11 @@ pub(super) async fn restore(
     let origin = TopicOrigin {
         is_restored: true,
         sources: shared.filter(|_| source.is_tiered).collect(),
-        end_offsets: partitions().map(|partition| partition.end).collect(),
+        end_offsets: found
+            .partitions
+            .iter()
+            .map(|partition| partition.end)
+            .collect(),
     };
     let creation = AlterStore::RestoreTopic {
         topic: spec,
@@ -125,9 +193,7 @@ pub(super) async fn restore(
         backup_source: found.backup.as_ref().map(TopicBackup::source),
         defaults: broker.dynamic_config.topic_defaults(),
     };
-    alter(broker, creation).await?;
-    tracing::info!(target: LOGGER, topic = request.name, source_id = %source.id, "Restored a topic from the object store");
-    Ok(result)
+    alter(broker, creation).await
 }
 
 fn check_kept(request: &RestoreTopic, partitions: &[RestoredPartition]) -> io::Result<()> {
@@ -162,12 +228,34 @@ struct SourceRecords {
     backup: Option<TopicBackup>,
 }
 
+impl SourceRecords {
+    fn check(&self, request: &RestoreTopic) -> io::Result<()> {
+        let partitions = || self.partitions.iter();
+        if self.backup.is_none() && partitions().all(|partition| partition.newest_ms.is_none()) {
+            return Err(io::Error::other(
+                "the object store has no records of this topic",
+            ));
+        }
+        check_kept(request, &self.partitions)?;
+        if !request.dry_run
+            && !request.accepts_loss
+            && partitions().any(|partition| partition.missing_segments > 0)
+        {
+            return Err(io::Error::other(
+                "segments of the topic are missing from the object store",
+            ));
+        }
+        Ok(())
+    }
+}
+
 async fn read_source(
     commands: StoreCommands<'_>,
     image: &MetadataImage,
     backups: &StoredBackups,
     source: &SourceTopic,
     request: &RestoreTopic,
+    round: Option<&SavedRound>,
 ) -> io::Result<SourceRecords> {
     let (store, known) = (&commands.tiering.store, source.definition.partitions);
     let mut found = SourceRecords {
@@ -175,7 +263,9 @@ async fn read_source(
         logs: Vec::new(),
         backup: None,
     };
-    if source.is_tiered {
+    // The manifests of a round name the segments of their time.
+    let has_logs = source.is_tiered && round.is_none();
+    if has_logs {
         let count = partition_count(&store.list(&topic_directory(source.id.0)).await?, known);
         let logs = stream::iter(0..count).map(|number| read_log(commands, image, source, number));
         found.logs = logs.buffered(PARTITIONS_AT_ONCE).try_collect().await?;
@@ -187,12 +277,16 @@ async fn read_source(
     let selection = BackupSelection {
         expected: usize::MAX,
         uses_kept: request.uses_kept,
-        numbers: request.kept.iter().copied().collect(),
+        numbers: match round {
+            Some(round) => manifests_of(round, source.id)?,
+            None => request.kept.iter().copied().collect(),
+        },
+        is_round: round.is_some(),
         logs: found.logs.clone(),
         accepts_loss: request.accepts_loss,
     };
     let mut backup = backups.read(store, source.id, known, &selection).await?;
-    if !backup.merge_into(&mut found.partitions, source.is_tiered) {
+    if !backup.merge_into(&mut found.partitions, has_logs) {
         return Ok(found);
     }
     let shares_segments = backup

@@ -56,7 +56,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("86400000"),
         SettingValidator::AtLeast(0),
-        "How long a segment stays in the object store after it has expired or its topic has been deleted.",
+        "How long a segment stays in the object store after it has expired or its topic has been deleted. Earlier rounds \
+         of backups can be restored for as long.",
     ),
     SettingDefinition::new(
         "ottla.remote.cache.bytes",

@@ -202,6 +202,9 @@ pub struct RestoreTopic {
     /// Selects kept backups by their partition and number.
     #[serde(default)]
     pub kept: Vec<(i32, u64)>,
+    /// Selects the last round of backups that was complete at this time.
+    #[serde(default)]
+    pub time_ms: Option<i64>,
     pub dry_run: bool,
 }
 
@@ -217,6 +220,22 @@ pub struct RestoredTopic {
     /// The `retention.ms` that is turned off, because it would delete restored records at once.
     #[serde(default)]
     pub disabled_retention_ms: Option<i64>,
+    /// The beginning of the round that was selected, or else of the round that `positions` are from.
+    #[serde(default)]
+    pub round_ms: Option<i64>,
+    /// Empty unless the topic gets its former name. The command line commits them.
+    #[serde(default)]
+    pub positions: Vec<RestoredPosition>,
+}
+
+/// Where a group, a share group or a job continues in a partition of a restored topic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredPosition {
+    pub group: String,
+    pub is_share: bool,
+    pub partition: i32,
+    pub offset: Offset,
+    pub metadata: String,
 }
 
 /// What the cluster knows of a topic in the store.

@@ -266,6 +266,12 @@ pub(super) fn without_postponed(mut keys: Vec<String>) -> Vec<String> {
     let now_ms = turmoil::since_epoch().unwrap_or_default().as_millis() as i64;
     let markers = keys.iter().filter_map(|it| parse_marker(it));
     let postponed = Vec::from_iter(markers.filter(|it| it.1 > now_ms).map(|it| it.0.to_owned()));
-    keys.retain(|key| !postponed.iter().any(|it| key.starts_with(it)));
+    // The marker of a manifest also covers the earlier ones in its directory.
+    let covers = |marked: &str, key: &str| {
+        let directory = marked.rsplit_once('/').map_or(marked, |it| it.0);
+        let are_manifests = marked.ends_with(".manifest") && key.ends_with(".manifest");
+        key.starts_with(marked) || are_manifests && key.starts_with(directory) && key < marked
+    };
+    keys.retain(|key| !postponed.iter().any(|it| covers(it, key)));
     keys
 }

@@ -2,7 +2,8 @@
 //!
 //! The name of an object has the number of the manifest that it was uploaded for. Each manifest builds on the one before
 //! it, so an object that this or a later manifest does not list will never be listed again. It is marked, and deleted after
-//! `ottla.remote.delete.delay.ms`, unless a kept manifest lists it or a topic is being restored from the backup.
+//! `ottla.remote.delete.delay.ms`, unless a kept manifest lists it or a topic is being restored from the backup. A
+//! replaced manifest stays for the same delay, so that the round which names it can be restored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -75,9 +76,32 @@ fn is_obsolete(name: StoredName, newest: &BackupManifest, needed: &BTreeSet<Obje
             number < newest.number && !newest.kept.contains(&number)
         }
         StoredName::Unfinished(number) => number <= newest.number,
+        StoredName::Replaced(number, _) => number < newest.number,
         // The plan keeps a marker for as long as its object waits.
         StoredName::Marker(object, _) => object.version <= newest.number,
     }
+}
+
+/// What to do with the obsolete manifests and their markers. One marker serves all manifests up to its number.
+fn plan_manifests(names: Vec<(String, StoredName)>, now_ms: i64, delay_ms: i64) -> Vec<SweepStep> {
+    let markers = names.iter().filter_map(|it| match it.1 {
+        StoredName::Replaced(number, marked_ms) => Some((number, marked_ms)),
+        _ => None,
+    });
+    let marked = markers.clone().map(|(number, _)| number).max();
+    let due = markers.filter(|(_, marked_ms)| is_due(Some(*marked_ms), now_ms, delay_ms));
+    let due = due.map(|(number, _)| number).max();
+    let (mut deleted, waiting): (Vec<_>, Vec<_>) = names
+        .into_iter()
+        .partition(|it| delay_ms == 0 || Some(it.1.version()) <= due);
+    // Otherwise an interruption would leave manifests without their marker.
+    deleted.sort_by_key(|it| matches!(it.1, StoredName::Replaced(..)));
+    let unmarked = waiting
+        .into_iter()
+        .rfind(|it| Some(it.1.version()) > marked);
+    let mark = unmarked.map(|(key, _)| SweepStep::Mark(marker_key(&key, now_ms)));
+    let deletions = deleted.into_iter().map(|(key, _)| SweepStep::Delete(key));
+    mark.into_iter().chain(deletions).collect()
 }
 
 impl Copier {
@@ -125,7 +149,7 @@ impl Copier {
     ) -> io::Result<()> {
         let mut needed = BTreeSet::from_iter(newest.objects.iter().map(|it| it.object));
         for number in &newest.kept {
-            let kept = directory.read_kept(&self.store, *number).await.map_err(|error| {
+            let kept = directory.read_earlier(&self.store, *number).await.map_err(|error| {
                 io::Error::other(format!(
                     "no object of the backup is deleted, because a kept manifest cannot be read ({error}); if it is \
                      lost, run `ottla store prune`"
@@ -141,8 +165,12 @@ impl Copier {
             return Ok(());
         }
         let (now_ms, delay_ms) = (self.clock.now_ms(), self.settings.delete_delay_ms);
-        self.carry_out(plan(names, Offset::ZERO, now_ms, delay_ms))
-            .await
+        let (manifests, others) = names
+            .into_iter()
+            .partition(|it| matches!(it.1, StoredName::Manifest(_) | StoredName::Replaced(..)));
+        let mut steps = plan_manifests(manifests, now_ms, delay_ms);
+        steps.extend(plan(others, Offset::ZERO, now_ms, delay_ms));
+        self.carry_out(steps).await
     }
 
     /// Marks the backup of a topic that was deleted or is no longer backed up, and deletes it once the marker is due.
@@ -205,7 +233,31 @@ impl BackupDirectory {
 mod tests {
     use super::*;
     use crate::backup::manifest::tests::manifest;
-    use crate::layout::StoredName::{Manifest, Marker, Segment, Unfinished};
+    use crate::layout::StoredName::{Manifest, Marker, Replaced, Segment, Unfinished};
+
+    #[test]
+    fn a_replaced_manifest_stays_for_the_delay_after_a_marker_has_covered_it() {
+        let names = [
+            ("1", Manifest(1)),
+            ("2", Manifest(2)),
+            ("marker", Replaced(2, 1_000)),
+            ("3", Manifest(3)),
+            ("4", Manifest(4)),
+        ];
+        let steps = |count: usize, now_ms, delay_ms| {
+            let names = names[..count].iter().map(|it| (it.0.to_owned(), it.1));
+            plan_manifests(names.collect(), now_ms, delay_ms)
+        };
+        let delete = |key: &str| SweepStep::Delete(key.to_owned());
+        let mark = |key, now_ms| SweepStep::Mark(marker_key(key, now_ms));
+        assert_eq!(steps(2, 1_000, 500), [mark("2", 1_000)]);
+        assert_eq!(steps(3, 1_499, 500), []);
+        assert_eq!(
+            steps(5, 1_500, 500),
+            [mark("4", 1_500), delete("1"), delete("2"), delete("marker")]
+        );
+        assert_eq!(steps(2, 0, 0), [delete("1"), delete("2")]);
+    }
 
     #[test]
     fn only_what_no_later_manifest_can_list_is_deleted() {

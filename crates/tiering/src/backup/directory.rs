@@ -89,8 +89,8 @@ impl BackupDirectory {
         }
     }
 
-    /// A kept manifest, which must exist.
-    pub async fn read_kept(self, store: &Store, number: u64) -> io::Result<BackupManifest> {
+    /// A kept manifest or that of a round, which must exist.
+    pub async fn read_earlier(self, store: &Store, number: u64) -> io::Result<BackupManifest> {
         self.read(store, number).await?.ok_or_else(|| {
             let text = format!(
                 "{} is missing from the object store",

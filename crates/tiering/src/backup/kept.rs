@@ -46,6 +46,23 @@ impl BackupDirectory {
         Ok(found)
     }
 
+    /// What to keep if the newest manifest is damaged: all manifests back to an intact one, and what that one has kept.
+    pub(super) async fn kept_after_damage(self, store: &Store) -> io::Result<Vec<u64>> {
+        let mut kept = BTreeSet::new();
+        for number in self.manifest_numbers(store).await?.into_iter().rev() {
+            match self.read(store, number).await {
+                Ok(None) => {}
+                Ok(Some(intact)) => {
+                    kept.extend(intact.kept.into_iter().chain([number]));
+                    break;
+                }
+                Err(error) if error.kind() == ErrorKind::InvalidData => kept.extend([number]),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Vec::from_iter(kept))
+    }
+
     pub async fn mark_restored(self, store: &Store, number: u64) -> io::Result<()> {
         store
             .put(&restored_in(&self.path(), number), Vec::new())

@@ -364,6 +364,11 @@ impl Copier {
 }
 
 impl BackupProgress {
+    /// The number of the newest manifest, unless the last visit has failed.
+    pub fn manifest_number(&self) -> Option<u64> {
+        self.baseline.as_ref().map(|it| it.manifest.number)
+    }
+
     /// Returns the manifest's end.
     fn remember(&mut self, manifest: BackupManifest) -> Offset {
         let end = manifest.end;
@@ -385,7 +390,7 @@ async fn examine(store: &Store, partition: &Partition) -> io::Result<Baseline> {
         Ok(None) => return Ok(Baseline::default()),
         Err(error) if error.kind() == ErrorKind::InvalidData => {
             tracing::warn!(%error, "The manifest of a backup is damaged; making a full copy, and keeping the other objects");
-            let kept = Vec::from_iter(directory.manifest_numbers(store).await?);
+            let kept = directory.kept_after_damage(store).await?;
             let number = kept.last().copied().unwrap_or(0);
             let manifest = BackupManifest {
                 number,

@@ -64,6 +64,9 @@ pub(super) struct RoundStatus {
 pub(crate) struct BackupAnswer {
     /// The partitions whose backup has all that was committed when the broker heard of the round.
     pub(super) confirmed: Vec<PartitionId>,
+    /// The numbers of their manifests.
+    #[serde(default)]
+    pub(super) manifests: Vec<(PartitionId, u64)>,
     /// The partitions that no longer need the backup from which they were restored.
     pub(super) restored: Vec<PartitionId>,
     requested: Option<RequestedRound>,
@@ -79,11 +82,18 @@ pub(in crate::tiering) struct BackupBoard {
     pub(super) state: Mutex<BoardState>,
 }
 
+#[derive(Clone, Copy)]
+pub(super) struct Confirmation {
+    pub(super) round: Uuid,
+    /// `None` while the partition is being restored.
+    pub(super) manifest: Option<u64>,
+}
+
 /// The collections have entries only for partitions that this broker leads.
 #[derive(Default)]
 pub(super) struct BoardState {
     /// The last round that each partition has confirmed.
-    pub(super) confirmed: BTreeMap<PartitionId, Uuid>,
+    pub(super) confirmed: BTreeMap<PartitionId, Confirmation>,
     pub(super) restored: BTreeSet<PartitionId>,
     /// The names of the partitions whose backup has kept manifests.
     pub(super) kept: BTreeMap<PartitionId, String>,
@@ -135,9 +145,12 @@ impl BackupBoard {
         let confirmed = state
             .confirmed
             .iter()
-            .filter(|it| announced.round.is_some_and(|round| round.id == *it.1));
+            .filter(|it| announced.round.is_some_and(|round| round.id == it.1.round));
         BackupAnswer {
-            confirmed: confirmed.map(|(id, _)| *id).collect(),
+            confirmed: confirmed.clone().map(|(id, _)| *id).collect(),
+            manifests: confirmed
+                .filter_map(|(id, it)| Some((*id, it.manifest?)))
+                .collect(),
             restored: state.restored.iter().copied().collect(),
             requested: None,
         }
@@ -252,11 +265,13 @@ mod tests {
     #[test]
     fn a_confirmation_counts_only_for_its_own_round() {
         let (board, partition) = (BackupBoard::default(), (TopicId::ZERO, 0));
-        board
-            .state
-            .lock()
-            .confirmed
-            .insert(partition, Uuid::from_u128(1));
+        board.state.lock().confirmed.insert(
+            partition,
+            Confirmation {
+                round: Uuid::from_u128(1),
+                manifest: None,
+            },
+        );
         let confirmed = |id| {
             let round = Some(RoundRequest {
                 id: Uuid::from_u128(id),

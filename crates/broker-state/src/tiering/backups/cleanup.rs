@@ -1,4 +1,4 @@
-//! The controller deletes the backup of a topic that was deleted or switched off.
+//! The controller deletes the backup of a topic that was deleted or switched off, and the rounds that have expired.
 
 use std::io;
 
@@ -8,6 +8,7 @@ use ottla_protocol::TopicId;
 use ottla_tiering::backup::{BackupDirectory, list_topics};
 use ottla_tiering::{Copier, Store, read_manifest};
 
+use super::history::sweep_rounds;
 use crate::tiering::task::StoreTasks;
 
 /// `saved` is the metadata in the store, so only what a restore would not use is deleted. Returns the topics that have a
@@ -46,6 +47,9 @@ pub(in crate::tiering) async fn sweep_backups(
         } else {
             copier.sweep_unneeded_backup(id, &stored).await?;
         }
+    }
+    if saved.has_used_backups() {
+        sweep_rounds(&tasks.tiering, tasks.broker.clock.now_ms()).await?;
     }
     Ok(unknown)
 }

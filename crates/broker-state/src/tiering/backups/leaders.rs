@@ -17,7 +17,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-use super::board::RoundRequest;
+use super::board::{Confirmation, RoundRequest};
 use super::repartition::carry_out_deletions;
 use crate::partitions::PartitionId;
 use crate::tiering::LOGGER;
@@ -179,7 +179,7 @@ impl LedPartition {
                 && self.partition.confirm_leadership().await
                 && self.partition.is_half_restored()
             {
-                self.confirm(round.id);
+                self.confirm(round.id, None);
                 if PlantedBug::HalfRestoredBackedUp.is_active() {
                     self.visit(&mut BackupProgress::default(), false).await;
                 }
@@ -193,14 +193,14 @@ impl LedPartition {
         }
     }
 
-    fn confirm(&self, round: Uuid) {
+    fn confirm(&self, round: Uuid, manifest: Option<u64>) {
         self.tasks
             .tiering
             .backups
             .state
             .lock()
             .confirmed
-            .insert(self.id, round);
+            .insert(self.id, Confirmation { round, manifest });
     }
 
     /// Returns when the partition has no duty any more.
@@ -231,7 +231,7 @@ impl LedPartition {
                 };
             }
             if let Some((round, _)) = target.filter(|_| is_reached(backup_end)) {
-                self.confirm(round.id);
+                self.confirm(round.id, progress.manifest_number());
             }
             if duty.restored_end.is_some() && (backup_end.is_some() || !duty.is_backed_up) {
                 board.state.lock().restored.insert(self.id);

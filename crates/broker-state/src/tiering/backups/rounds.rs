@@ -16,12 +16,14 @@ use tokio::time::{Instant, timeout};
 use super::board::{
     Announcement, BackupAnswer, BackupQuestion, RoundRequest, RoundStatus, ask_all,
 };
+use super::history::{HistoryWriter, RoundTopics};
 use super::saved_round::{GroupOffsets, SavedRound};
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 use crate::tiering::LOGGER;
 use crate::tiering::ownership::{alter, latest_image};
 use crate::tiering::task::StoreTasks;
+use crate::tiering::topic_definition::TopicDefinition;
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -32,6 +34,7 @@ struct Round {
     began_at: Instant,
     /// What is saved when no partition remains.
     result: SavedRound,
+    topics: RoundTopics,
     remaining: BTreeSet<PartitionId>,
 }
 
@@ -49,6 +52,7 @@ struct RoundController<'a> {
     consumed: Vec<(PartitionId, Offset)>,
     /// The store has no offsets of a round, because no topic is backed up.
     is_cleared: bool,
+    history: HistoryWriter,
 }
 
 /// The number of partitions of each topic that is backed up.
@@ -92,6 +96,7 @@ impl<'a> RoundController<'a> {
             completed_ms: None,
             consumed: Vec::new(),
             is_cleared: false,
+            history: HistoryWriter::default(),
         }
     }
 
@@ -144,6 +149,13 @@ impl<'a> RoundController<'a> {
             .result
             .partitions
             .retain(|id, _| topics.contains_key(id));
+        round.topics.retain(|id, _| topics.contains_key(id));
+        let manifests = answers.iter().flat_map(|it| &it.manifests);
+        round.result.manifests.extend(
+            manifests
+                .filter(|it| round.remaining.contains(&it.0))
+                .copied(),
+        );
         let confirmed = BTreeSet::from_iter(answers.into_iter().flat_map(|it| it.confirmed));
         round
             .remaining
@@ -196,7 +208,15 @@ impl<'a> RoundController<'a> {
         ask_all(broker, &BackupQuestion::SaveOffsets).await;
         let offsets = GroupOffsets::read(&tiering.store, &broker.metadata_cache.current()).await?;
         // Only afterwards, so that the list has every partition that those groups have written to.
-        let partitions = backed_up_topics(broker, &*latest_image(broker).await?);
+        let (image, defaults) = (
+            latest_image(broker).await?,
+            broker.dynamic_config.topic_defaults(),
+        );
+        let partitions = backed_up_topics(broker, &image);
+        let topics = image.topics().filter(|it| partitions.contains_key(&it.id));
+        let topics = RoundTopics::from_iter(
+            topics.map(|it| (it.id, TopicDefinition::of(it, &defaults.configs))),
+        );
         self.tasks.save_metadata().await?;
         self.tasks.save_definitions().await?;
         let ids = partitions
@@ -212,8 +232,10 @@ impl<'a> RoundController<'a> {
             result: SavedRound {
                 time_ms,
                 partitions,
+                manifests: BTreeMap::new(),
                 offsets,
             },
+            topics,
         })
     }
 
@@ -228,6 +250,10 @@ impl<'a> RoundController<'a> {
         }
         let _writing = tiering.begin_write();
         check_writable(self.tasks)?;
+        let now_ms = self.tasks.broker.clock.now_ms();
+        self.history
+            .write(tiering, &round.result, &round.topics, now_ms)
+            .await?;
         round.result.write(&tiering.store).await?;
         self.completed_ms = Some(Some(round.result.time_ms));
         self.consumed = round.result.offsets.consumed_of_repartition_topics(image);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_group_coordinator::record::{OffsetCommitKey, OffsetCommitValue};
 use ottla_metadata::image::MetadataImage;
@@ -35,6 +36,8 @@ pub struct SavedRound {
     pub time_ms: i64,
     /// For each topic, the number of partitions that have confirmed a backup.
     pub partitions: BTreeMap<TopicId, usize>,
+    /// The manifest with which each partition has confirmed. A partition that was being restored has none.
+    pub manifests: BTreeMap<PartitionId, u64>,
     pub offsets: GroupOffsets,
 }
 
@@ -42,6 +45,8 @@ pub struct SavedRound {
 struct RoundHeader {
     time_ms: i64,
     partitions: Vec<(TopicId, usize)>,
+    #[serde(default)]
+    manifests: Vec<(PartitionId, u64)>,
     commits: usize,
 }
 
@@ -96,17 +101,22 @@ impl GroupOffsets {
 
 impl SavedRound {
     pub(super) async fn write(&self, store: &Store) -> io::Result<()> {
+        store
+            .put(BACKUP_OFFSETS, vec![self.encode_as_of(self.time_ms)?])
+            .await
+    }
+
+    pub(super) fn encode_as_of(&self, time_ms: i64) -> io::Result<Bytes> {
         let header = RoundHeader {
-            time_ms: self.time_ms,
+            time_ms,
+            manifests: self.manifests.clone().into_iter().collect(),
             partitions: self.partitions.clone().into_iter().collect(),
             commits: self.offsets.commits.len(),
         };
         let mut items = vec![serde_json::to_vec(&header)?];
         items.extend(commit_items(self.offsets.commits.clone()));
         items.extend(share_offsets::items(self.offsets.shared.clone()));
-        store
-            .put(BACKUP_OFFSETS, vec![checkpoint::encode(&items)])
-            .await
+        Ok(checkpoint::encode(&items))
     }
 
     /// `None` if no round has been completed.
@@ -124,6 +134,7 @@ impl SavedRound {
         Some(SavedRound {
             time_ms: header.time_ms,
             partitions: header.partitions.into_iter().collect(),
+            manifests: header.manifests.into_iter().collect(),
             offsets: GroupOffsets {
                 commits: decode_commits(commits)?.into_iter().collect(),
                 shared: share_offsets::decode_items(shared)?.into_iter().collect(),

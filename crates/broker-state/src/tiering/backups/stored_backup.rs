@@ -58,6 +58,8 @@ pub(in crate::tiering) struct BackupSelection {
     pub(in crate::tiering) uses_kept: bool,
     /// The number of the manifest of each partition that is not to use its newest one.
     pub(in crate::tiering) numbers: BTreeMap<i32, u64>,
+    /// The numbers are those of a round, so the topic had no other partitions.
+    pub(in crate::tiering) is_round: bool,
     /// What the store has of each partition's tiered segments. The newest manifest continues them.
     pub(in crate::tiering) logs: Vec<StoredLog>,
     /// Every byte is checked, and the backup ends before the first damaged object.
@@ -96,10 +98,14 @@ impl StoredBackups {
         known: usize,
         selection: &BackupSelection,
     ) -> io::Result<TopicBackup> {
-        let count = partition_count(
-            &store.list(&backup_topic_directory(topic_id.0)).await?,
-            known,
-        );
+        let count = if selection.is_round {
+            partition_count(&[], selection.numbers.len())
+        } else {
+            partition_count(
+                &store.list(&backup_topic_directory(topic_id.0)).await?,
+                known,
+            )
+        };
         let reads = stream::iter(0..count).map(|partition| async move {
             let directory = BackupDirectory {
                 topic_id: topic_id.0,
@@ -130,6 +136,18 @@ async fn read_partition(
     selection: &BackupSelection,
 ) -> io::Result<PartitionBackup> {
     let is_expected = (directory.partition.unsigned_abs() as usize) < selection.expected;
+    let mut number = selection.numbers.get(&directory.partition).copied();
+    if let Some(number) = number.filter(|_| selection.is_round) {
+        let mut manifest = directory.read_earlier(store, number).await?;
+        let missing_segments = skip_missing_segments(store, directory, &mut manifest).await?;
+        return Ok(PartitionBackup::Found {
+            damaged: selection.check(store, directory, &mut manifest).await?,
+            manifest,
+            missing_segments,
+            kept: Vec::new(),
+            is_selected: true,
+        });
+    }
     let mut manifest = match directory.read_newest(store).await {
         Ok(Some(manifest)) => manifest,
         Ok(None) if !is_expected => return Ok(PartitionBackup::Unused),
@@ -148,7 +166,6 @@ async fn read_partition(
         Err(error) => return Err(error),
     };
     let kept = directory.read_all_kept(store, &manifest).await?;
-    let mut number = selection.numbers.get(&directory.partition).copied();
     if selection.uses_kept {
         let intact = kept.iter().filter_map(|it| it.manifest.as_ref());
         let damaged = kept
@@ -161,17 +178,12 @@ async fn read_partition(
     }
     let missing_segments = match number {
         Some(number) => {
-            manifest = directory.read_kept(store, number).await?;
+            manifest = directory.read_earlier(store, number).await?;
             skip_missing_segments(store, directory, &mut manifest).await?
         }
         None => selection.follow_log(directory, &mut manifest),
     };
-    let damaged = manifest
-        .damaged_objects(store, directory.partition, selection.accepts_loss)
-        .await?;
-    if let Some(first) = damaged.first().filter(|_| selection.accepts_loss) {
-        manifest.cut_before(first);
-    }
+    let damaged = selection.check(store, directory, &mut manifest).await?;
     Ok(PartitionBackup::Found {
         manifest,
         damaged,
@@ -200,6 +212,22 @@ async fn skip_missing_segments(
 }
 
 impl BackupSelection {
+    /// Returns the damaged objects. If their loss is accepted, the backup ends before them.
+    async fn check(
+        &self,
+        store: &Store,
+        directory: BackupDirectory,
+        backup: &mut BackupManifest,
+    ) -> io::Result<Vec<DamagedObject>> {
+        let damaged = backup
+            .damaged_objects(store, directory.partition, self.accepts_loss)
+            .await?;
+        if let Some(first) = damaged.first().filter(|_| self.accepts_loss) {
+            backup.cut_before(first);
+        }
+        Ok(damaged)
+    }
+
     /// Returns how many of the partition's tiered segments are missing.
     fn follow_log(&self, directory: BackupDirectory, backup: &mut BackupManifest) -> usize {
         let Some(log) = self.logs.get(directory.partition.unsigned_abs() as usize) else {
@@ -225,12 +253,7 @@ async fn without_manifest(
         return Ok(PartitionBackup::Lost(reason));
     };
     let missing_segments = selection.follow_log(directory, &mut manifest);
-    let mut damaged = manifest
-        .damaged_objects(store, directory.partition, true)
-        .await?;
-    if let Some(first) = damaged.first() {
-        manifest.cut_before(first);
-    }
+    let mut damaged = selection.check(store, directory, &mut manifest).await?;
     damaged.push(DamagedObject {
         key: format!("the manifest in {}", directory.path()),
         base_offset: manifest.end,
@@ -267,7 +290,7 @@ impl TopicBackup {
                     is_selected,
                 } if !is_tiered || *is_selected || manifest.end > partition.end => {
                     // An idle partition confirms a round without writing a manifest.
-                    let is_current = damaged.is_empty() && kept.is_empty();
+                    let is_current = damaged.is_empty() && kept.is_empty() && !*is_selected;
                     let segments = manifest.tiered_segments().iter().chain(&manifest.objects);
                     let times = segments.map(|it| it.max_timestamp).filter(|it| *it >= 0);
                     *partition = RestoredPartition {

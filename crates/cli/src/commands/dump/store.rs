@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use ottla_broker_state::tiering::{SavedRound, read_metadata, stored_partition, topics_in_store};
-use ottla_client::text::timestamps::format_timestamp;
+use ottla_broker_state::tiering::{
+    PastRound, SavedRound, read_metadata, stored_name, stored_partition, topics_in_store,
+};
+use ottla_client::text::timestamps::{format_timestamp, format_timestamp_ms};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_platform::clock;
 use ottla_protocol::records::Batches;
@@ -13,13 +15,14 @@ use ottla_storage::RemoteSegment;
 use ottla_storage::inspect::FoundFrame;
 use ottla_tiering::backup::{BackupDirectory, BackupManifest, ObjectBatches, list_topics};
 use ottla_tiering::layout::{
-    BACKUP_OFFSETS, ROOT, backup_segment_key, segment_key, topic_directory,
+    BACKUP_OFFSETS, ROOT, backup_segment_key, backup_topic_directory, segment_key, topic_directory,
 };
 use ottla_tiering::object::ObjectIndex;
-use ottla_tiering::{Store, owner};
+use ottla_tiering::{Store, definitions, owner};
 use serde_json::{Value, json};
 
 use super::run::DumpSession;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::quantities::counted;
 
@@ -79,20 +82,73 @@ impl DumpSession<'_> {
             }
         }
         self.backups(&store, &image).await?;
-        for id in stored
+        self.rounds(&store).await?;
+        self.other_topics(&store, &image, stored).await
+    }
+
+    async fn rounds(&mut self, store: &Store) -> Result<(), CommandError> {
+        let rounds = PastRound::list(store).await.map_err(failed)?;
+        let Some((first, last)) = rounds.first().zip(rounds.last()) else {
+            return Ok(());
+        };
+        let line = format!(
+            "topics can be restored to {} of backups, from {} to {}",
+            counted(rounds.len(), "round"),
+            format_timestamp_ms(first.completed_ms),
+            format_timestamp_ms(last.completed_ms)
+        );
+        let times = Vec::from_iter(rounds.iter().map(|it| it.completed_ms));
+        Ok(self.print(&line, &json!({"rounds_ms": times}))?)
+    }
+
+    /// The topics that the saved metadata lacks. `tiered` are those with a directory for segments.
+    async fn other_topics(
+        &mut self,
+        store: &Store,
+        image: &MetadataImage,
+        tiered: BTreeSet<TopicId>,
+    ) -> Result<(), CommandError> {
+        let statuses = definitions::list(store).await.map_err(failed)?;
+        let mut ids = tiered.clone();
+        ids.extend(
+            list_topics(store)
+                .await
+                .map_err(failed)?
+                .into_keys()
+                .map(TopicId),
+        );
+        for id in ids
             .into_iter()
             .filter(|id| image.topic_by_id(*id).is_none())
         {
-            let (directory, is_deleted) = (topic_directory(id.0), image.has_recorded_deletion(id));
-            let reason = if is_deleted {
-                "this topic has been deleted; its segments stay until the delay has passed and no clone needs them"
+            let directory = if tiered.contains(&id) {
+                topic_directory(id.0)
             } else {
-                "this topic would not be restored, because it is missing from the metadata in the object store; \
-                 a restore does not delete its objects"
+                backup_topic_directory(id.0)
+            };
+            let (name, is_deleted) = (
+                stored_name(store, id).await.map_err(failed)?,
+                image.has_recorded_deletion(id),
+            );
+            // The sweep marks a topic within minutes of its deletion.
+            let deleted_ms = statuses.get(&id.0).and_then(|it| it.marked_ms());
+            let topic = name.as_ref().map_or("this topic".to_owned(), |it| {
+                format!("topic {}", escaped(it))
+            });
+            let reason = if is_deleted {
+                let when = deleted_ms.map_or("has been deleted".to_owned(), |it| {
+                    format!("was deleted at about {}", format_timestamp(it))
+                });
+                format!(
+                    "{when}; its objects stay until the delay has passed and no clone needs them"
+                )
+            } else {
+                "would not be restored, because it is missing from the metadata in the object store; a restore does not delete \
+                 its objects".to_owned()
             };
             self.print(
-                &format!("{directory}: {reason}"),
-                &json!({"directory": directory, "deleted": is_deleted}),
+                &format!("{directory}: {topic} {reason}"),
+                &json!({"directory": directory, "deleted": is_deleted, "topic": name, "deleted_ms": deleted_ms}),
             )?;
         }
         Ok(())
@@ -188,7 +244,7 @@ impl DumpSession<'_> {
             self.backup(store, (&name, topic), partition, &manifest, false)
                 .await?;
             for number in &manifest.kept {
-                match directory.read_kept(store, *number).await {
+                match directory.read_earlier(store, *number).await {
                     Ok(kept) => {
                         self.backup(store, (&name, topic), partition, &kept, true)
                             .await?

@@ -143,7 +143,7 @@ pub(super) fn metadata_of(position: Position, topic_id: String) -> String {
 }
 
 /// Makes the positions of a job refer to the IDs that its topics have in this cluster.
-pub(super) async fn with_topic_id(
+pub(in crate::commands) async fn with_topic_id(
     client: &Client,
     group: &BackedUpGroup,
 ) -> Result<BackedUpGroup, ClientError> {

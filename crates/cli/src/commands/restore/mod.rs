@@ -20,7 +20,7 @@ pub(super) mod jobs;
 mod plan;
 mod records;
 mod report;
-mod rest;
+pub(super) mod rest;
 mod run;
 mod schemas;
 mod settings;

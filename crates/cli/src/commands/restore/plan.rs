@@ -54,7 +54,8 @@ impl RestorePlan {
                 .map(|error| error.to_string()),
         );
         rejections.extend(rest::configs_and_quotas(client, manifest, true).await);
-        rejections.extend(rest::check_groups(client, manifest, self.rules.is_resumed).await?);
+        rejections
+            .extend(rest::check_groups(client, &manifest.groups, self.rules.is_resumed).await?);
         rejections.extend(jobs::check(client, manifest).await);
         let acls = client.admin().describe_acls().await.err();
         if acls.as_ref().and_then(|it| it.code()) != Some(ErrorCode::SecurityDisabled) {

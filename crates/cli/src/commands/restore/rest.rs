@@ -124,16 +124,16 @@ pub(super) async fn configs_and_quotas(
 }
 
 /// Returns why groups would not accept their offsets.
-pub(super) async fn check_groups(
+pub(in crate::commands) async fn check_groups(
     client: &Client,
-    manifest: &BackupManifest,
+    groups: &[BackedUpGroup],
     keeps_present: bool,
 ) -> Result<Vec<String>, ClientError> {
     let mut rejections = Vec::new();
-    if manifest.groups.is_empty() {
+    if groups.is_empty() {
         return Ok(rejections);
     }
-    if manifest.groups.iter().any(|it| it.is_share) {
+    if groups.iter().any(|it| it.is_share) {
         let features = client.admin().describe_features().await?;
         if !features
             .iter()
@@ -146,7 +146,7 @@ pub(super) async fn check_groups(
     }
     let listed = client.admin().list_groups(&[]).await?;
     let listed: BTreeMap<&str, _> = listed.iter().map(|it| (it.id.as_str(), it)).collect();
-    for group in &manifest.groups {
+    for group in groups {
         let Some(found) = listed.get(group.id.as_str()) else {
             continue;
         };
@@ -199,7 +199,7 @@ async fn offsets_to_set(
     Ok(offsets)
 }
 
-pub(super) async fn group(
+pub(in crate::commands) async fn group(
     client: &Client,
     group: &BackedUpGroup,
     keeps_present: bool,

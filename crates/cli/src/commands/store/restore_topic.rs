@@ -7,7 +7,7 @@ use clap::Args;
 use ottla_client::admin::Job;
 use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::FORWARD_TO;
+use ottla_protocol::extensions::jobs::{FORWARD_TO, forwarding_group};
 use ottla_protocol::extensions::store_command::{
     DirectoryId, RestoreTopic, RestoredTopic, SourceState, StoreCommand,
 };
@@ -16,30 +16,35 @@ use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::{Instant, sleep};
 
 use super::kept::{self, KeptName, parse_kept};
+use super::positions::TopicPositions;
 use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, check_loss, print_plan};
 use crate::commands::restore::jobs::continue_tables;
 use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::findings::some_of;
 use crate::properties::{Property, parse_property};
 use crate::table;
+use crate::times::{TimeArg, parse_time};
 use crate::timestamps::format_timestamp;
 
 /// How long a restore that reports an error may make no progress before the command fails.
 const STALL_MAX: Duration = Duration::from_secs(15);
 
-/// Create a topic from the segments of a tiered topic in the object store, or from a topic's backup there
+/// Create a topic from its backup or its tiered segments in the object store
 ///
-/// The topic may still exist, for example with a partition whose only disk was lost. It may also have been deleted,
-/// until ottla.remote.delete.delay.ms has passed. The new topic has the same offsets and configs, except that
-/// retention.ms is turned off if it would delete restored records at once. It lacks the records
-/// that were never copied to the store. The segments of a tiered topic are shared, whereas a backup is downloaded, and
-/// each partition serves clients only when it is complete.
+/// The topic may still exist, or may have been deleted. With --time, it is restored as it was before a mistake, such as a
+/// wrong retention. Deleted topics and earlier states stay for ottla.remote.delete.delay.ms, which is 24 hours by default.
+///
+/// The new topic has the same offsets and configs, except that retention.ms is turned off if it would delete restored
+/// records at once. If it has a backup and gets its former name, its groups and jobs get their positions back. Tiered
+/// segments are shared, whereas a backup is downloaded, and each partition serves clients only when it is complete.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla store restore-topic orders                          after orders was deleted
   ottla store restore-topic orders --as orders-restored     while a topic of that name exists
+  ottla store restore-topic orders --time -2h --as before   as it was two hours ago
   ottla store restore-topic orders --dry-run                show which offsets would be restored")]
 pub(crate) struct RestoreTopicArgs {
     /// The name of the topic in the object store
@@ -52,6 +57,14 @@ pub(crate) struct RestoreTopicArgs {
     /// Select the topic by its ID or by the name of its directory in the store, if its name is ambiguous or unknown
     #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = parse_topic_id)]
     id: Option<TopicId>,
+
+    /// Restore the last round of backups that was complete at this time, such as 2026-11-23T10:00:00Z or -2h
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with = "kept", value_parser = parse_time)]
+    time: Option<TimeArg>,
+
+    /// Do not restore the offsets of groups and the positions of jobs
+    #[arg(long)]
+    skip_offsets: bool,
 
     /// Override a saved config; may be repeated
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
@@ -87,28 +100,42 @@ impl RestoreTopicArgs {
             accepts_loss: self.accept_loss,
             uses_kept: self.kept.as_ref().is_some_and(Vec::is_empty),
             kept: self.kept.clone().unwrap_or_default(),
+            time_ms: self.time.as_ref().map(|it| it.announced("--time")),
             dry_run: true,
         };
         let name = escaped(&request.name);
         let plan: RestoredTopic = session
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
-        if plan.was_restored_before {
-            if !self.store.dry_run {
-                wait_for_records(&session, &request.name, plan.partitions.len()).await?;
-            }
-            message!("topic {name} has already been restored; nothing was changed");
-            return Ok(());
-        }
-        let (admin, mut lines) = (session.client.admin(), plan_lines(&self.topic, &plan));
+        check_understood(&request, &plan)?;
+        let admin = session.client.admin();
         let mut readers = admin.jobs().await?;
         readers.retain(|it| it.kind != JobKind::Forward && *it.topic == *request.name);
-        lines.extend(readers.iter().map(reader_line));
+        let positions_of = |restored: &RestoredTopic| {
+            let wanted = if self.skip_offsets {
+                &[]
+            } else {
+                &restored.positions[..]
+            };
+            TopicPositions::new(self.name.as_ref().unwrap_or(&self.topic), wanted, &readers)
+        };
+        let positions = positions_of(&plan);
+        if plan.was_restored_before {
+            if !self.store.dry_run {
+                positions.commit(&session.client, true).await?;
+                wait_for_records(&session, &request.name, plan.partitions.len()).await?;
+            }
+            message!("topic {name} has already been restored");
+            return Ok(());
+        }
+        let mut lines = plan_lines(&request, &plan, &positions);
+        lines.extend(readers.iter().map(|it| reader_line(it, &positions)));
         print_plan(&lines)?;
         check_loss(
             plan.partitions.iter().any(|it| it.missing_segments > 0),
             self.accept_loss,
         )?;
+        positions.check(&session.client).await?;
         if !session.proceeds(&format!(
             "create topic {} from the object store",
             request.name
@@ -123,6 +150,9 @@ impl RestoreTopicArgs {
         let restored: RestoredTopic = session
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
+        positions_of(&restored)
+            .commit(&session.client, false)
+            .await?;
         if restored.partitions.iter().any(|it| it.backup_ms.is_some()) {
             wait_for_records(&session, &request.name, restored.partitions.len()).await?;
         }
@@ -132,6 +162,23 @@ impl RestoreTopicArgs {
         message!("restored topic {name}");
         Ok(())
     }
+}
+
+/// An older broker ignores what selects an earlier state, and would restore the newest one.
+fn check_understood(request: &RestoreTopic, plan: &RestoredTopic) -> Result<(), CommandError> {
+    let selects = request.time_ms.is_some() || !request.kept.is_empty();
+    if selects
+        && !plan.was_restored_before
+        && plan
+            .partitions
+            .iter()
+            .all(|it| it.selected.is_none() && it.damage.is_none())
+    {
+        return Err(CommandError::failed(
+            "the broker cannot select this backup: upgrade all brokers first",
+        ));
+    }
+    Ok(())
 }
 
 /// Allows `ottla store prune` to delete the kept backups that the new topic has in full.
@@ -157,9 +204,10 @@ async fn mark_restored(
     Ok(())
 }
 
-fn reader_line(job: &Job) -> String {
+fn reader_line(job: &Job, positions: &TopicPositions) -> String {
     let next = match job.kind {
         JobKind::Capture => "it continues at the offsets of its table".to_owned(),
+        _ if positions.has(&job.group()) => "it continues at its restored position".to_owned(),
         JobKind::Forward | JobKind::Function | JobKind::Push => format!(
             "it processes all records again, unless you first give it a position with `ottla group reset-offsets {}`",
             job.group()
@@ -171,7 +219,12 @@ fn reader_line(job: &Job) -> String {
     )
 }
 
-fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
+fn plan_lines(
+    request: &RestoreTopic,
+    plan: &RestoredTopic,
+    positions: &TopicPositions,
+) -> Vec<String> {
+    let topic = &request.topic;
     let rows = plan
         .partitions
         .iter()
@@ -206,19 +259,31 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
         plan.source_id, plan.source_state
     )];
     lines.extend(table::lines(&heads, &rows.collect::<Vec<_>>()));
-    lines.extend(backup_lines(plan));
+    lines.extend(backup_lines(
+        plan,
+        plan.round_ms.filter(|_| request.time_ms.is_some()),
+    ));
     lines.push(format!("Configs: {}", configs.join(" ")));
-    lines.push(
-        "Later records were not copied to the store, so the new topic will lack them and reuse their offsets. The \
-         committed offsets of groups are not restored."
-            .to_owned(),
-    );
+    lines.push("The new topic will lack later records, and reuse their offsets.".to_owned());
+    let groups = positions.groups();
+    lines.push(match plan.round_ms.filter(|_| !groups.is_empty()) {
+        Some(round_ms) => format!(
+            "These groups get their offsets of {}: {}.",
+            format_timestamp(round_ms),
+            some_of(&groups)
+        ),
+        None => "The committed offsets of groups are not restored.".to_owned(),
+    });
     if plan.source_state == SourceState::Existing {
         lines.push(format!("Topic {topic} itself is not changed."));
     }
     if plan.configs.iter().any(|(key, _)| key == FORWARD_TO) {
-        lines.push("The job of the new topic will be paused. When you resume it with `ottla job resume`, it delivers all \
-         records of the topic, including those that were delivered before.".to_owned());
+        let next = if positions.has(&forwarding_group(&request.name)) {
+            "continues at its restored position"
+        } else {
+            "delivers all records of the topic, including those that were delivered before"
+        };
+        lines.push(format!("The job of the new topic will be paused. When you resume it with `ottla job resume`, it {next}."));
     }
     lines.extend(plan.disabled_retention_ms.map(|ms| {
         format!(
@@ -229,11 +294,12 @@ fn plan_lines(topic: &str, plan: &RestoredTopic) -> Vec<String> {
     lines
 }
 
-fn backup_lines(plan: &RestoredTopic) -> Vec<String> {
+/// `round_ms` is the beginning of the round that was selected. An idle partition has an older manifest.
+fn backup_lines(plan: &RestoredTopic, round_ms: Option<i64>) -> Vec<String> {
     let times = plan.partitions.iter().filter_map(|it| it.backup_ms);
     let mut lines = Vec::from_iter(
-        times
-            .min()
+        round_ms
+            .or(times.min())
             .map(|it| format!("The backup has the records up to {}.", format_timestamp(it))),
     );
     for (number, partition) in plan.partitions.iter().enumerate() {
