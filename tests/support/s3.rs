@@ -68,12 +68,15 @@ pub struct ProxyState {
     pub uploaded_parts: u64,
     /// The multipart uploads that were begun.
     pub uploads: u64,
+    /// The writes that were sent to the read-only port.
+    pub denied_writes: u64,
 }
 
 pub struct S3Server {
     _process: ChildProcess,
     _directory: TempDir,
     port: u16,
+    read_only_port: u16,
     state: Arc<Mutex<ProxyState>>,
 }
 
@@ -107,21 +110,12 @@ impl S3Server {
         };
         wait::poll(Duration::from_secs(60), is_ready)
             .ok_or_else(|| io::Error::other(process.log()))?;
-        let (listener, state) = (
-            TcpListener::bind("127.0.0.1:0")?,
-            Arc::<Mutex<ProxyState>>::default(),
-        );
-        let (port, shared) = (listener.local_addr()?.port(), Arc::clone(&state));
-        std::thread::spawn(move || {
-            for client in listener.incoming().flatten() {
-                let (address, state) = (address.clone(), Arc::clone(&shared));
-                std::thread::spawn(move || forward(&client, &address, &state));
-            }
-        });
+        let state = Arc::<Mutex<ProxyState>>::default();
         Ok(S3Server {
             _process: process,
             _directory: directory,
-            port,
+            port: listen(&address, &state, false)?,
+            read_only_port: listen(&address, &state, true)?,
             state,
         })
     }
@@ -131,7 +125,16 @@ impl S3Server {
     }
 
     pub fn environment(&self) -> Vec<(String, String)> {
-        let endpoint = format!("http://127.0.0.1:{}", self.port);
+        S3Server::environment_for(self.port)
+    }
+
+    /// With it, each request that is not a read is denied, as with read-only credentials.
+    pub fn read_only_environment(&self) -> Vec<(String, String)> {
+        S3Server::environment_for(self.read_only_port)
+    }
+
+    fn environment_for(port: u16) -> Vec<(String, String)> {
+        let endpoint = format!("http://127.0.0.1:{port}");
         let all = [
             ("AWS_ENDPOINT", &*endpoint),
             ("AWS_ALLOW_HTTP", "true"),
@@ -150,8 +153,30 @@ impl S3Server {
     }
 }
 
+/// Starts a proxy, and returns its port.
+fn listen(server: &str, state: &Arc<Mutex<ProxyState>>, is_read_only: bool) -> io::Result<u16> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let (port, server, state) = (
+        listener.local_addr()?.port(),
+        server.to_owned(),
+        Arc::clone(state),
+    );
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let (server, state) = (server.clone(), Arc::clone(&state));
+            std::thread::spawn(move || forward(&client, &server, &state, is_read_only));
+        }
+    });
+    Ok(port)
+}
+
 /// Serves one request.
-fn forward(mut client: &TcpStream, server: &str, state: &Mutex<ProxyState>) -> io::Result<()> {
+fn forward(
+    mut client: &TcpStream,
+    server: &str,
+    state: &Mutex<ProxyState>,
+    is_read_only: bool,
+) -> io::Result<()> {
     let (mut from, mut head) = (BufReader::new(client), String::new());
     while from.read_line(&mut head)? > 2 {}
     let length = head
@@ -175,7 +200,12 @@ fn forward(mut client: &TcpStream, server: &str, state: &Mutex<ProxyState>) -> i
         let usual = random
             .chance(THROTTLED_PERCENT, 100)
             .then_some(StoreFault::Throttled);
-        let fault = fault.map(|it| it.0).or(usual);
+        let is_denied = is_read_only && !line.starts_with("GET ") && !line.starts_with("HEAD ");
+        state.denied_writes += u64::from(is_denied);
+        let fault = is_denied
+            .then_some(StoreFault::Denied)
+            .or(fault.map(|it| it.0))
+            .or(usual);
         state.uploads += u64::from(line.contains("?uploads") && fault.is_none());
         fault
     };

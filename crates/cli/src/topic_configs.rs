@@ -10,7 +10,7 @@ use ottla_metadata::config::forwarding_targets;
 use ottla_protocol::ErrorCode;
 
 /// Reassignments set and remove these. They name brokers, and are no part of a topic's definition.
-const THROTTLES: [&str; 2] = [
+pub(crate) const THROTTLES: [&str; 2] = [
     "follower.replication.throttled.replicas",
     "leader.replication.throttled.replicas",
 ];

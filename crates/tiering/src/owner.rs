@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `OTOW`, an owner | 1 | the cluster ID |
 //! | `OTOW` | 2 | the ID of the proof 16, the cluster ID. Programs without proofs cannot read it, so they stop writing |
-//! | `OTAL`, `alive` | 1 | time in ms 8; then, except from older programs, duration in ms 8, whether the cluster has stopped 1 |
+//! | `OTAL`, `alive` | 1 | time in ms 8; then, except from older programs, duration in ms 8, whether the cluster has stopped 1, and during a pause the checksum of its URL 4 |
 
 use std::io::{self, ErrorKind};
 
@@ -39,6 +39,13 @@ pub struct Alive {
     pub duration_ms: Option<i64>,
     /// The owner has been stopped or paused.
     pub has_stopped: bool,
+    /// If the owner is paused, the [checksum](url_checksum) of its `ottla.remote.url`. It then still runs, but does not say so.
+    pub paused_url: Option<u32>,
+}
+
+/// Tells a store from a copy of it.
+pub fn url_checksum(url: &str) -> u32 {
+    crc32c::crc32c(url.trim_end_matches('/').as_bytes())
 }
 
 fn key(generation: u64) -> String {
@@ -148,6 +155,7 @@ impl Alive {
         if let Some(duration_ms) = self.duration_ms {
             body.put_i64(duration_ms);
             body.put_u8(self.has_stopped.into());
+            body.extend(self.paused_url.into_iter().flat_map(u32::to_be_bytes));
         }
         encode_envelope(ALIVE_MAGIC, 1, &body)
     }
@@ -158,6 +166,7 @@ impl Alive {
             until_ms: body.try_get_i64()?,
             duration_ms: body.try_get_i64().ok(),
             has_stopped: body.try_get_u8().is_ok_and(|flag| flag == 1),
+            paused_url: body.try_get_u32().ok(),
         })
     }
 }
@@ -191,6 +200,7 @@ mod tests {
         let new = Alive {
             duration_ms: Some(2),
             has_stopped: true,
+            paused_url: Some(9),
             ..old
         };
         let bytes = new.encode();

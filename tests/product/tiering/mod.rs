@@ -5,6 +5,7 @@ mod backup_history;
 mod backup_tiered;
 pub(crate) mod backups;
 mod clones;
+mod rehearsal;
 mod tiered_directory;
 mod tiered_ownership;
 pub(crate) mod tiered_restore;
@@ -26,6 +27,7 @@ pub(crate) fn suite() -> Suite {
     backup_damage::add(&mut suite);
     backup_history::add(&mut suite);
     backup_tiered::add(&mut suite);
+    rehearsal::add(&mut suite);
     clones::add(&mut suite);
     suite
 }

@@ -231,10 +231,12 @@ async fn write_alive(
 ) -> io::Result<()> {
     let duration = tiering.settings.interval.saturating_mul(ALIVE_ROUNDS);
     let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+    let is_paused = broker.metadata_cache.current().store_ownership().is_paused;
     let alive = Alive {
         until_ms: broker.clock.now_ms().saturating_add(duration_ms),
         duration_ms: Some(duration_ms),
         has_stopped,
+        paused_url: is_paused.then(|| owner::url_checksum(&tiering.settings.url)),
     };
     owner::write_alive(&tiering.store, alive).await
 }

@@ -9,6 +9,7 @@
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
 //! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition` or as it
 //!   was in a `restored_round`.
+//! - `stored_cluster` reads a store for `ottla restore URL`.
 //! - `foundations` creates the logs that do not begin empty.
 
 mod access;
@@ -26,6 +27,7 @@ mod service;
 mod share_offsets;
 mod source_topic;
 mod status;
+mod stored_cluster;
 mod stored_topic;
 mod task;
 mod topic_definition;
@@ -39,6 +41,7 @@ pub use foundations::Foundations;
 pub use ownership::check_at_start;
 pub use restore::restore;
 pub use service::{ByTime, TieredStorage};
+pub use stored_cluster::{ReadableTopic, StoredCluster};
 pub use stored_topic::{stored_partition, topics_in_store};
 pub use task::{TieringTasks, start};
 pub use topic_definition::stored_name;

@@ -204,6 +204,7 @@ mod tests {
                 until_ms,
                 duration_ms: Some(100),
                 has_stopped,
+                paused_url: None,
             };
             watch.observe(alive, now_ms.cast_signed(), Duration::from_millis(now_ms))
         };

@@ -20,7 +20,7 @@ use ottla_metadata::record::{
 use ottla_metadata::registry::DEFAULT_CONTEXT;
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, is_internal};
 use ottla_platform::seed::secret_bytes;
-use ottla_tiering::layout::ROOT;
+use ottla_tiering::layout::{ALIVE, ROOT};
 use ottla_tiering::{Store, owner};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -172,10 +172,19 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
 }
 
 async fn check_inactive(broker: &BrokerContext, store: &Store, lost: &str) -> io::Result<()> {
-    let left_ms = owner::read_alive(store)
-        .await?
-        .until_ms
-        .saturating_sub(broker.clock.now_ms());
+    let alive = owner::read_alive(store).await?;
+    let own_url = broker
+        .storage
+        .tiering
+        .as_ref()
+        .map(|it| owner::url_checksum(&it.settings.url));
+    if alive.paused_url == own_url {
+        return Err(io::Error::other(format!(
+            "cluster {lost} has paused this object store, and may still be running. To rehearse a restore, use `ottla restore \
+             URL` or a copy of the store. If that cluster is lost, delete {ALIVE} from the store"
+        )));
+    }
+    let left_ms = alive.until_ms.saturating_sub(broker.clock.now_ms());
     if left_ms > 0 {
         return Err(io::Error::other(format!(
             "cluster {lost} may still be running: the restore starts if that cluster stays inactive for \

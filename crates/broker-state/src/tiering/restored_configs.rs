@@ -92,6 +92,11 @@ impl RestoreDefaults {
         is_true(own.get(BACKUP).or_else(|| self.lost.as_ref()?.get(BACKUP)))
     }
 
+    /// Empty if they are not known.
+    pub(super) fn of_lost_cluster(&self) -> Configs {
+        self.lost.clone().unwrap_or_default()
+    }
+
     pub(super) fn are_known(&self) -> bool {
         self.lost.is_some()
     }

@@ -8,13 +8,14 @@ use chrono::DateTime;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::store_command::{RestoreTopic, RestoredPosition};
 use ottla_protocol::{Offset, TopicId};
+use ottla_tiering::Store;
 
-use super::backups::{PastRound, RoundOfTopic, SavedRound};
+use super::backups::{GroupOffsets, PastRound, RoundOfTopic, SavedRound};
 use super::commands::StoreCommands;
-use super::source_topic::{DELETION_MARGIN_MS, SourceTopic};
+use super::source_topic::DELETION_MARGIN_MS;
 use super::topic_definition::TopicDefinition;
 
-fn time(ms: i64) -> String {
+pub(super) fn time(ms: i64) -> String {
     format!(
         "{:?}",
         DateTime::from_timestamp_millis(ms).unwrap_or_default()
@@ -38,7 +39,18 @@ pub(super) async fn round_at(
         .saturating_sub(delay_ms - DELETION_MARGIN_MS.min(delay_ms / 2));
     let mut rounds = PastRound::list(store).await?;
     rounds.retain(|it| it.began_ms > oldest_ms);
-    let (id, name) = (request.id, request.topic.clone());
+    find_round(store, &rounds, &request.topic, request.id, time_ms).await
+}
+
+/// Like [`round_at`], among these rounds. An ID selects the topic instead of its name.
+pub(super) async fn find_round(
+    store: &Store,
+    rounds: &[PastRound],
+    topic: &str,
+    id: Option<TopicId>,
+    time_ms: i64,
+) -> io::Result<RoundOfTopic> {
+    let name = topic.to_owned();
     let is_meant = move |found: TopicId, definition: &TopicDefinition| {
         id.map_or(definition.name == name, |it| it == found)
     };
@@ -54,7 +66,7 @@ pub(super) async fn round_at(
     {
         return Ok(found);
     }
-    let others = PastRound::with_topic(store, &rounds, is_meant).await?;
+    let others = PastRound::with_topic(store, rounds, is_meant).await?;
     let alternatives = match &others[..] {
         [] => "No round of the last ottla.remote.delete.delay.ms has it".to_owned(),
         [only] => format!(
@@ -69,8 +81,7 @@ pub(super) async fn round_at(
         ),
     };
     Err(io::Error::other(format!(
-        "the object store has no backup of topic {} as it was at {}. {alternatives}",
-        request.topic,
+        "the object store has no backup of topic {topic} as it was at {}. {alternatives}",
         time(time_ms)
     )))
 }
@@ -109,13 +120,13 @@ pub(super) async fn last_round_of(
 
 /// The positions in a topic whose restored partitions have these offsets.
 pub(super) fn positions(
-    round: &SavedRound,
-    source: &SourceTopic,
+    saved: &GroupOffsets,
+    id: TopicId,
+    name: &str,
     offsets: &[Range<Offset>],
 ) -> Vec<RestoredPosition> {
-    let commits = round.offsets.commits.iter().filter(|(key, value)| {
-        key.topic == source.definition.name
-            && (value.topic_id.is_zero() || value.topic_id == source.id)
+    let commits = saved.commits.iter().filter(|(key, value)| {
+        key.topic == name && (value.topic_id.is_zero() || value.topic_id == id)
     });
     let commits = commits.map(|(key, value)| RestoredPosition {
         group: key.group_id.clone(),
@@ -124,11 +135,7 @@ pub(super) fn positions(
         offset: value.offset,
         metadata: value.metadata.clone(),
     });
-    let shared = round
-        .offsets
-        .shared
-        .iter()
-        .filter(|(key, _)| key.topic_id == source.id);
+    let shared = saved.shared.iter().filter(|(key, _)| key.topic_id == id);
     let shared = shared.map(|(key, offset)| RestoredPosition {
         group: key.group_id.clone(),
         is_share: true,

@@ -94,6 +94,8 @@ pub(super) struct StoredTopic<'a> {
     disabled_retention_ms: Option<i64>,
     /// Empty if the topic begins like a new one.
     pub(super) partitions: Vec<RestoredPartition>,
+    /// The tiered segments of each partition; empty unless the topic is tiered.
+    pub(super) logs: Vec<StoredLog>,
     /// `None` unless the records of a partition come from it.
     pub(super) backup: Option<TopicBackup>,
 }
@@ -128,6 +130,7 @@ impl<'a> StoredTopic<'a> {
             added: Configs::new(),
             disabled_retention_ms: None,
             partitions: Vec::new(),
+            logs: Vec::new(),
             backup: None,
         };
         let mut logs = Vec::new();
@@ -153,6 +156,9 @@ impl<'a> StoredTopic<'a> {
         }
         topic.added.extend(defaults.repairs(topic.configs()));
         let is_tiered = saved.is_tiered() || has_become_tiered;
+        if is_tiered {
+            topic.logs = logs;
+        }
         let is_enabled = defaults.had_backup(&saved.configs);
         let confirmed = backups.confirmed(saved.id);
         // A backup that was switched off before the last round is older than the offsets of the groups.
@@ -162,7 +168,7 @@ impl<'a> StoredTopic<'a> {
         if is_current && (expected > 0 || backups.has_directory(saved.id)) {
             let selection = BackupSelection {
                 expected,
-                logs: if is_tiered { logs } else { Vec::new() },
+                logs: topic.logs.clone(),
                 ..BackupSelection::default()
             };
             let mut backup = backups

@@ -43,7 +43,7 @@ impl TopicDefinition {
         TopicDefinition::with_defaults(topic, retention_defaults(defaults))
     }
 
-    fn with_defaults(topic: &TopicImage, defaults: Configs) -> TopicDefinition {
+    pub(super) fn with_defaults(topic: &TopicImage, defaults: Configs) -> TopicDefinition {
         let grows = topic.partitions.iter().all(|it| it.auto_replication_factor);
         TopicDefinition {
             name: topic.name.to_string(),

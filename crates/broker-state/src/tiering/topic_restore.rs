@@ -72,7 +72,7 @@ pub(super) async fn restore(
     let positions_in = |offsets: Vec<Range<Offset>>, source: &SourceTopic| {
         round
             .as_ref()
-            .map(|it| positions(it, source, &offsets))
+            .map(|it| positions(&it.offsets, source.id, &source.definition.name, &offsets))
             .unwrap_or_default()
     };
     if let Some(topic) = image.topic(&request.name) {

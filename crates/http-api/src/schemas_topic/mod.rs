@@ -21,4 +21,4 @@ mod write;
 
 pub use check::UnparsableVersion;
 pub use read::SchemasTopic;
-pub(crate) use write::export;
+pub use write::export;

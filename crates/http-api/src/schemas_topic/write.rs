@@ -32,7 +32,7 @@ struct SchemasValue<'a> {
 }
 
 /// By id, so that what is referred to comes first, as it did when it was registered.
-pub(crate) fn export(
+pub fn export(
     registry: &RegistryState,
     is_included: &dyn Fn(&SubjectName) -> bool,
 ) -> impl Iterator<Item = String> + Send + use<> {

@@ -155,13 +155,9 @@ impl ObjectBatches {
     /// The batches of a chunk that continue a log which ends at `end`. `None` if they do not fit it, or the manifest.
     fn to_append(&self, chunk: Bytes, mut end: Offset) -> Option<Vec<Batch>> {
         let mut batches = Vec::new();
-        for batch in Batches(chunk) {
-            let batch = batch.ok()?;
+        for batch in self.committed(chunk)? {
             let header = batch.header;
-            let has_records = header.record_count > 0
-                && !header.attributes.is_control()
-                && !self.is_aborted(&header);
-            if !has_records || header.next_offset() <= self.start.max(end) {
+            if header.next_offset() <= end {
                 continue;
             } else if header.base_offset < end.max(self.offsets.start)
                 || header.next_offset() > self.offsets.end
@@ -176,6 +172,18 @@ impl ObjectBatches {
                 batch
             });
         }
+        Some(batches)
+    }
+
+    /// The batches of a chunk that have committed records from the start on. `None` if one is malformed.
+    pub(super) fn committed(&self, chunk: Bytes) -> Option<Vec<Batch>> {
+        let mut batches: Vec<Batch> = Batches(chunk).collect::<Result<_, _>>().ok()?;
+        batches.retain(|Batch { header, .. }| {
+            header.record_count > 0
+                && !header.attributes.is_control()
+                && !self.is_aborted(header)
+                && header.next_offset() > self.start
+        });
         Some(batches)
     }
 

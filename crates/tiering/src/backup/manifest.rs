@@ -83,6 +83,16 @@ impl LastBatch {
 }
 
 impl BackupManifest {
+    /// Describes a log that has only tiered segments.
+    pub fn of_segments(tiered: SegmentSnapshot) -> BackupManifest {
+        BackupManifest {
+            start: tiered.next_offset,
+            end: tiered.next_offset,
+            tiered: Some(tiered),
+            ..BackupManifest::default()
+        }
+    }
+
     /// The log start offset.
     pub fn log_start(&self) -> Offset {
         self.tiered

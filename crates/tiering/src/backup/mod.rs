@@ -10,6 +10,7 @@
 //! - `next_step` decides what a leader uploads, and `writer` uploads it.
 //! - `cleanup` deletes the objects that are no longer needed, and `kept` looks after the backups that a log did not continue.
 //! - `restore_plan` checks a backup and prepares its restore, and `loader` appends its records to the new log.
+//! - `reading` reads the records for a restore by the command line.
 //! - `salvage` finds the objects of a backup whose manifest is lost.
 
 mod cleanup;
@@ -18,6 +19,7 @@ mod kept;
 mod loader;
 mod manifest;
 mod next_step;
+mod reading;
 mod restore_plan;
 mod salvage;
 mod writer;
@@ -27,5 +29,6 @@ pub use directory::BackupDirectory;
 pub use kept::KeptManifest;
 pub use loader::{BackupLoader, ObjectBatches};
 pub use manifest::{BackupManifest, LogHistory};
+pub use reading::{StoredBatches, read_backups};
 pub use restore_plan::DamagedObject;
 pub use writer::{BackupProgress, BackupRules};

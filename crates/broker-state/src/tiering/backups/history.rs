@@ -99,7 +99,7 @@ impl PastRound {
     }
 
     /// A part that is missing or damaged has no topics, so that the other rounds can still be restored.
-    async fn read_topics(self, store: &Store) -> io::Result<RoundTopics> {
+    pub(in crate::tiering) async fn read_topics(self, store: &Store) -> io::Result<RoundTopics> {
         let decode = |bytes: &[u8]| -> Result<RoundTopics, ()> {
             let items = checkpoint::decode(bytes).map_err(drop)?;
             items

@@ -211,13 +211,19 @@ pub(in crate::commands) async fn offsets_of(
         .collect()
 }
 
-/// The format of a job's values is stated, because another cluster could choose another default.
 fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
-    let mut configs = values_from(entries, ConfigSource::Group);
     let default = entries
         .iter()
         .find(|it| it.name == DEFAULT_FORMAT)
         .and_then(|it| it.value.as_ref());
+    with_stated_format(values_from(entries, ConfigSource::Group), default)
+}
+
+/// States the format of a job's values, because another cluster could choose another `default`.
+pub(in crate::commands) fn with_stated_format(
+    mut configs: ConfigValues,
+    default: Option<&String>,
+) -> ConfigValues {
     let format = match JobKind::of_group(&configs) {
         // A WebAssembly module reads bytes, so it has no format.
         Some(JobKind::Function) => configs

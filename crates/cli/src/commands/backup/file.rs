@@ -117,7 +117,7 @@ pub(in crate::commands) fn is_backup(path: &Path) -> bool {
 }
 
 /// Returns only what its checksum has confirmed. The file is whole only if it has been read to its end.
-pub(in crate::commands) struct BackupReader<R = BufReader<File>> {
+pub(in crate::commands) struct BackupReader<R = Box<dyn Read + Send>> {
     input: R,
     path: PathBuf,
     crc: u32,
@@ -131,12 +131,16 @@ impl BackupReader {
     pub(in crate::commands) fn open(path: &Path) -> Result<(Self, BackupManifest), CommandError> {
         let file = File::open(path)
             .map_err(|error| CommandError::failed(format!("{}: {error}", path.display())))?;
-        BackupReader::new(BufReader::with_capacity(256 * 1024, file), path)
+        BackupReader::new(Box::new(BufReader::with_capacity(256 * 1024, file)), path)
     }
 }
 
 impl<R: Read> BackupReader<R> {
-    fn new(input: R, path: &Path) -> Result<(Self, BackupManifest), CommandError> {
+    /// `path` names the input in errors.
+    pub(in crate::commands) fn new(
+        input: R,
+        path: &Path,
+    ) -> Result<(Self, BackupManifest), CommandError> {
         let mut reader = BackupReader {
             input,
             path: path.to_owned(),

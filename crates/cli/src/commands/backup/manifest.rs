@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use ottla_client::admin::Job;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::state::StateKind;
+use ottla_protocol::extensions::store_command::RestoredPosition;
 use serde::{Deserialize, Serialize};
 
 use crate::quantities::counted;
@@ -144,6 +145,34 @@ impl BackupPart {
                 || (!topics.is_empty() && !matches!(part, BackupPart::Groups | BackupPart::Schemas))
         })
         .collect()
+    }
+}
+
+impl BackedUpGroup {
+    /// The groups of these positions, each with the name of its topic.
+    pub(in crate::commands) fn of_positions<'a>(
+        positions: impl Iterator<Item = (&'a str, &'a RestoredPosition)>,
+    ) -> Vec<BackedUpGroup> {
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (topic, position) in positions {
+            groups
+                .entry((position.group.clone(), position.is_share))
+                .or_default()
+                .push(BackedUpOffset {
+                    topic: topic.to_owned(),
+                    partition: position.partition,
+                    offset: position.offset.0,
+                    metadata: position.metadata.clone(),
+                });
+        }
+        let groups = groups
+            .into_iter()
+            .map(|((id, is_share), offsets)| BackedUpGroup {
+                id,
+                is_share,
+                offsets,
+            });
+        groups.collect()
     }
 }
 

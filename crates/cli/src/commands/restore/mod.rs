@@ -2,7 +2,7 @@
 //!
 //! - `run`: the command;
 //! - `plan`: the order of its steps, and their checks;
-//! - `source`: reading the file;
+//! - `source`: reading the file, or a `store` that looks like one with its `store_manifest`;
 //! - `contents`: what the records of a backup will be in the new cluster. Pure;
 //! - `target`: what the cluster has already;
 //! - `schemas`: selecting and importing schemas;
@@ -25,6 +25,8 @@ mod run;
 mod schemas;
 mod settings;
 mod source;
+mod store;
+mod store_manifest;
 mod target;
 mod topics;
 

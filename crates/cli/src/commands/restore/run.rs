@@ -14,10 +14,10 @@ use super::plan::RestorePlan;
 use super::schemas::{self, SchemaImport};
 use super::settings::{SettingRules, dynamic_defaults, target_defaults};
 use super::source::RestoreSource;
+use super::store::StoreBackup;
 use super::topics::PlannedTopic;
 use super::{report, rest, target, topics};
 use crate::commands::backup::brokers::ClusterBrokers;
-use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::{BackupManifest, BackupPart};
 use crate::commands::backup::registry::named_url;
 use crate::commands::user::surprise_in;
@@ -27,10 +27,14 @@ use crate::failure::CommandError;
 use crate::interruption::unless_interrupted;
 use crate::own_tenants::own_tenants;
 use crate::properties;
+use crate::times::{TimeArg, parse_time};
 
 /// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
 ///
-/// The whole file is checked first. Records keep their partition, offset, key, value, headers and timestamp.
+/// The backup is a file, or the object store of a cluster. A store is only read, so that cluster can keep running. Its
+/// credentials come from the environment, and `ottla dump URL` lists what it has.
+///
+/// The whole backup is checked first. Records keep their partition, offset, key, value, headers and timestamp.
 /// A cluster other than Ottla numbers them from 0 instead, and group offsets are then translated to point at the
 /// same records. Do not start producers or consumers until the restore is complete.
 ///
@@ -44,13 +48,19 @@ Examples:
   ottla restore monday.backup --resume                    continue after an interruption
   ottla restore monday.backup --topic orders              restore a deleted topic
   ottla restore monday.backup --topic orders --as old     restore it beside the current one
-  ottla restore monday.backup --replication-factor 1 --skip acls,users")]
+  ottla restore monday.backup --replication-factor 1 --skip acls,users
+  ottla restore s3://bucket/production --time -2h         restore another cluster as it was two hours ago")]
 pub(crate) struct RestoreArgs {
-    /// The backup file, as written by `ottla backup`
-    #[arg(value_name = "FILE")]
+    /// A file that `ottla backup` has written, or the URL of an object store
+    #[arg(value_name = "FILE|URL")]
     file: PathBuf,
 
-    /// Continue an interrupted restore of the same file
+    /// From an object store, restore the last round of backups that was complete at this time, such as
+    /// 2026-11-23T10:00:00Z or -2h [default: the last round]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    time: Option<TimeArg>,
+
+    /// Continue an interrupted restore of the same backup
     #[arg(long)]
     resume: bool,
 
@@ -109,6 +119,28 @@ pub(crate) struct RestoreArgs {
 impl RestoreArgs {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         let source = self.source()?;
+        let store = match self.file.to_str().filter(|it| it.contains("://")) {
+            Some(url) => {
+                let time_ms = self.time.as_ref().map(|it| it.announced("--time"));
+                let store = StoreBackup::open(url, &self.topic, time_ms).await?;
+                // The last round may no longer be the one with which the restore began.
+                if self.resume && time_ms.is_none() && !store.resume_option().is_empty() {
+                    return Err(CommandError::Usage("--resume needs --time, with the time of the round that the first run has printed".to_owned()));
+                }
+                Some(store)
+            }
+            None if self.time.is_some() => {
+                return Err(CommandError::Usage(
+                    "--time needs the URL of an object store, because a file has only one moment"
+                        .to_owned(),
+                ));
+            }
+            None => None,
+        };
+        let source = RestoreSource {
+            store: store.as_ref(),
+            ..source
+        };
         let url = self.registry.as_deref().map(named_url).transpose()?;
         let client = self.connect.client_without_settings().await?;
         let plan = Box::pin(self.plan(&client, source, url.as_deref())).await?;
@@ -123,7 +155,13 @@ impl RestoreArgs {
             match unless_interrupted(Box::pin(plan.execute(&client, source))).await {
                 Err(CommandError::Failed(reason)) => {
                     let next = "the restore is not complete: repeat the command with --resume";
-                    return Err(CommandError::failed(format!("{reason}\nottla: {next}")));
+                    let time = store
+                        .as_ref()
+                        .map(|it| it.resume_option())
+                        .unwrap_or_default();
+                    return Err(CommandError::failed(format!(
+                        "{reason}\nottla: {next}{time}"
+                    )));
                 }
                 executed => executed?,
             }
@@ -149,6 +187,7 @@ impl RestoreArgs {
         };
         Ok(RestoreSource {
             path: &self.file,
+            store: None,
             renamed,
         })
     }
@@ -159,7 +198,7 @@ impl RestoreArgs {
         source: RestoreSource<'_>,
         url: Option<&str>,
     ) -> Result<RestorePlan, CommandError> {
-        let (_, mut manifest) = BackupReader::open(&self.file)?;
+        let mut manifest = source.manifest()?;
         let mut passwords = self.read_passwords(&manifest)?;
         self.select(&mut manifest)?;
         let live_jobs = Box::pin(super::jobs::live_readers(client, &manifest)).await;

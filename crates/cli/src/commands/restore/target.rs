@@ -162,8 +162,7 @@ fn count_written(
         return Ok(last);
     }
     let mut reader = source.batches()?;
-    let mut countdown =
-        Countdown::start("comparing", source.path.metadata().map_or(0, |it| it.len()));
+    let mut countdown = Countdown::start("comparing", source.size_bytes().unwrap_or(0));
     while !left.is_empty()
         && let Some(scanned) = reader.next_batch()?
     {

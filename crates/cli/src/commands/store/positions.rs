@@ -1,6 +1,5 @@
 //! Gives the groups and jobs of a restored topic their positions, in the same way as the restore of a file.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_client::Client;
@@ -10,7 +9,7 @@ use ottla_protocol::extensions::store_command::RestoredPosition;
 use tokio::time::{Instant, sleep};
 
 use super::session::POLL_INTERVAL;
-use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset};
+use crate::commands::backup::manifest::BackedUpGroup;
 use crate::commands::restore::jobs::with_topic_id;
 use crate::commands::restore::rest;
 use crate::failure::CommandError;
@@ -33,29 +32,10 @@ impl TopicPositions {
                 .map(Job::group)
                 .chain([forwarding_group(topic)]),
         );
-        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for position in positions
+        let wanted = positions
             .iter()
-            .filter(|it| !it.group.starts_with(ID_PREFIX) || jobs.contains(&it.group))
-        {
-            groups
-                .entry((position.group.clone(), position.is_share))
-                .or_default()
-                .push(BackedUpOffset {
-                    topic: topic.to_owned(),
-                    partition: position.partition,
-                    offset: position.offset.0,
-                    metadata: position.metadata.clone(),
-                });
-        }
-        let groups = groups
-            .into_iter()
-            .map(|((id, is_share), offsets)| BackedUpGroup {
-                id,
-                is_share,
-                offsets,
-            });
-        TopicPositions(groups.collect())
+            .filter(|it| !it.group.starts_with(ID_PREFIX) || jobs.contains(&it.group));
+        TopicPositions(BackedUpGroup::of_positions(wanted.map(|it| (topic, it))))
     }
 
     pub(super) fn has(&self, group: &str) -> bool {
