@@ -348,7 +348,10 @@ fn left_empty() {
 fn half_restored() {
     let store = DirectoryStore::new();
     let broker = start(on_demand(&store));
-    TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1").produce(0..5_000);
+    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
+    // A first round during the writes would cut the first object short.
+    run(&broker, "store backup");
+    topic.produce(0..5_000);
     run(&broker, "store backup");
     drop(broker);
     let slow = on_demand(&store).with("remote.log.manager.fetch.max.bytes.per.second", "1000");
