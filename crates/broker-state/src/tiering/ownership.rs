@@ -55,7 +55,8 @@ pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
         .storage
         .tiering
         .as_ref()
-        .filter(|_| image.store_state() == StoreState::Unclaimed)
+        // A broker that has not received any metadata yet would take its own cluster for another one.
+        .filter(|_| image.cluster_id().is_some() && image.store_state() == StoreState::Unclaimed)
     else {
         return Ok(());
     };
