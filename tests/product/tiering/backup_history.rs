@@ -2,7 +2,11 @@
 
 use ottla_client::OffsetSpec;
 use ottla_platform::clock;
+use ottla_protocol::Offset;
+use ottla_tests::client::configure_group;
+use ottla_tests::idle_member;
 use ottla_tests::s3::{MINIO, S3Server};
+use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::{ClusterProcesses, Suite, standalone_cases};
 
 use super::backups::{
@@ -26,6 +30,7 @@ pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(
         suite;
         a_deleted_topic_comes_back_with_the_positions_of_its_groups_and_jobs,
+        a_restored_topic_waits_for_running_consumers_and_continues_its_queues,
         idle_rounds_take_no_room_and_all_rounds_expire,
     );
 }
@@ -147,6 +152,44 @@ fn a_deleted_topic_comes_back_with_the_positions_of_its_groups_and_jobs() {
     broker.run("produce timers --value second --delay 1ms");
     broker.expect_values("out", &["1", "2", "3", "4"]);
     broker.expect_values("due", &["first", "second"]);
+}
+
+fn a_restored_topic_waits_for_running_consumers_and_continues_its_queues() {
+    let store = DirectoryStore::new();
+    let broker = start(on_demand(&store).with(DELAY, HOUR));
+    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
+    let other = TestTopic::create(&topic.at, "other", "-c retention.ms=-1");
+    topic.produce(0..10);
+    other.produce(0..10);
+    let earliest = [("share.auto.offset.reset", "earliest")];
+    topic
+        .runtime
+        .block_on(configure_group(&topic.client, "queue", &earliest));
+    let mut member = ShareMember::join(&broker, "queue", "t");
+    member.answer(10, |_| ShareAnswer::Accept);
+    member.leave();
+    topic.produce(10..20);
+    run(
+        &broker,
+        "group reset-offsets app --topic other --to 5 --execute",
+    );
+    moment(&topic.at);
+    idle_member::join_as_consumer(&broker, "app", "t");
+    run(&broker, "topic delete t other --yes");
+
+    ottla_line(&broker, "store restore-topic other --yes")
+        .fail()
+        .expect_error_text("group app has members");
+    run(&broker, "store restore-topic other --yes --skip-offsets");
+    run(&broker, "store restore-topic t --yes");
+    let starts = topic
+        .runtime
+        .block_on(topic.client.admin().share_offsets("queue"))
+        .expect("it responds");
+    assert_eq!(
+        Vec::from_iter(starts.into_values().map(|it| it.start)),
+        [Some(Offset(10))]
+    );
 }
 
 #[allow(clippy::print_stdout, reason = "it shows what was proven")]

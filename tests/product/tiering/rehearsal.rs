@@ -12,7 +12,7 @@ use super::backups::{COMPACTED, backup_files, group_offset, on_demand, run, star
 use super::tiered_restore::{RESTORE, owner_of};
 use super::tiered_safety::wait_for_checkpoints;
 use crate::product::common::job_broker::JobBroker;
-use crate::product::common::run::{ottla_line, own_broker};
+use crate::product::common::run::{expect_usage_error, ottla_line, own_broker};
 use crate::product::common::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
 
 const DELAY: &str = "ottla.remote.delete.delay.ms";
@@ -84,6 +84,8 @@ fn rehearsal() {
     restore(&format!("--time {before}"))
         .succeed()
         .expect_error_text("because they had no backup: scratch");
+    expect_usage_error(restore("--resume"), "--time");
+    restore(&format!("--resume --time {before}")).succeed();
     let copy = staging.0.bootstrap();
     TestTopic::existing(&copy, "tiered").expect(15..250);
     assert_eq!(
