@@ -26,6 +26,10 @@ pub(in crate::tiering) struct StoredBackups {
     pub(in crate::tiering) round: Option<SavedRound>,
 }
 
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all partitions have a manifest"
+)]
 pub(in crate::tiering) enum PartitionBackup {
     /// The partition has no manifest, or its tiered segments reach further.
     Unused,
