@@ -15,6 +15,7 @@ pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         a_function_never_turns_an_avro_record_into_another_event,
         a_function_never_turns_a_protobuf_message_into_another_event,
+        an_event_keeps_its_type_between_schema_languages,
         a_filter_reaches_a_type_in_records_from_before_its_union,
         the_gateway_and_json_results_name_the_protobuf_message,
         a_table_keeps_unknown_protobuf_fields,
@@ -191,4 +192,49 @@ fn a_table_keeps_unknown_protobuf_fields() {
     assert_eq!(lake.column(&broker, "amount"), ["1"]);
     assert!(lake.column(&broker, "_error")[0].contains("does not define"));
     broker.run("capture view c").expect_text("_value_message");
+}
+
+fn an_event_keeps_its_type_between_schema_languages() {
+    let broker = JobBroker::with_settings(&[]);
+    let expect_withdrawal = |topic: &str| {
+        let line = format!("consume {topic} -f earliest -n 1 --json --decode");
+        with_registry(&broker, &line).expect_text(r#""value_message":"Withdrawn""#);
+    };
+    for name in ["Deposited", "Withdrawn"] {
+        register_avro(&broker, &format!("in-{name}"), &event(name));
+    }
+    broker.run("topic create json back");
+    for subject in ["out-value", "back-value"] {
+        register_protobuf(&broker, subject, MESSAGES);
+    }
+    for line in [
+        "create f --topic in --to out --value schema",
+        "create g --topic in --to json --value schema",
+        "create h --topic json --to back",
+    ] {
+        broker.function(line, ".value.amount += 1").succeed();
+    }
+    with_registry(
+        &broker,
+        r#"produce in --value-schema in-Withdrawn --value {"amount":1}"#,
+    );
+    expect_withdrawal("out");
+    expect_withdrawal("back");
+
+    register_avro(&broker, "out.out-value", &event("Deposited"));
+    expect_failure(&broker, "out", ".", "must not become Deposited");
+
+    register_protobuf(&broker, "sent-value", MESSAGES);
+    broker.run("topic create sent");
+    let http = RegistryClient::of(&broker.0).with("Content-Type: application/json");
+    let cluster = http.get("/v3/clusters")["data"][0]["cluster_id"].clone();
+    let line = format!(
+        "POST /v3/clusters/{}/topics/sent/records",
+        cluster.as_str().unwrap()
+    );
+    http.succeed(
+        &line,
+        &json!({"value": {"data": {"amount": 1}, "message": "Withdrawn"}}),
+    );
+    expect_withdrawal("sent");
 }

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::partition_counts::EarlierCounts;
-use ottla_protocol::partitioner::key_hashes;
 use ottla_protocol::records::Record;
 
 use super::KeyLookup;
@@ -51,8 +50,8 @@ impl PartitionOrder {
 
     /// Of the newest records of a key in several partitions, removes those that a later partition has replaced.
     ///
-    /// Producers can have different partitioners. A record therefore stays if one of them would still put it there, and
-    /// its timestamp is later than both that of the other record and the last doubling.
+    /// A producer can have another partitioner, or not know of the doubling yet. A record therefore stays if its timestamp is
+    /// later than both that of the other record and the last doubling.
     pub fn remove_outdated(&self, pages: &mut [LookupPage], lookup: &KeyLookup) {
         let newest = |it: &LookupPage| Some((it.partition.partition, it.records.last()?.timestamp));
         let all = Vec::from_iter(
@@ -64,13 +63,11 @@ impl PartitionOrder {
         for page in pages {
             let number = page.partition.partition;
             page.records.retain(|record| {
-                let hashes = key_hashes(record.key.as_deref().unwrap_or_default());
-                let is_home = |it: &u32| *it as usize % self.partitions.max(1) == number as usize;
                 let mut later = all
                     .iter()
                     .filter(|it| self.counts.is_ancestor(number, it.0));
                 let is_recent = self.grown_at_ms.is_some_and(|it| record.timestamp > it);
-                later.all(|it| is_recent && hashes.iter().any(is_home) && record.timestamp > it.1)
+                later.all(|it| is_recent && record.timestamp > it.1)
             });
         }
     }

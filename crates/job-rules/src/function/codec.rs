@@ -26,7 +26,7 @@ use ottla_schema::{
 use super::decoding::{BYTE_ORDER_MARK, data_of, decode, schema_header, schema_name};
 pub use super::decoding::{CodecError, SchemaLookup, WebhookBody, as_json, webhook_body};
 pub use super::events::EventCheck;
-use super::events::RecordEvents;
+use super::events::{RecordEvents, message_for, short_name};
 use super::frames::{
     FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_types,
 };
@@ -207,7 +207,7 @@ impl FunctionCodec<'_> {
         })
     }
 
-    /// The message type of a value that becomes JSON, if its Protobuf schema has other messages too.
+    /// The message type of a value that becomes JSON, if its topic has other types too.
     fn lost_message(
         &self,
         value: &SourcePart<'_>,
@@ -222,8 +222,15 @@ impl FunctionCodec<'_> {
         } else {
             None
         };
-        let original = original.filter(|it| it.0.has_several_messages());
-        Ok(original.and_then(|(schema, payload)| Some(schema.message_name(&payload)?.to_owned())))
+        Ok(original.and_then(|(schema, payload)| {
+            let own = schema.message_type(&payload)?;
+            let is_branch =
+                schema.schema_type() == SchemaType::Avro && schema.type_name().is_none();
+            let is_one_of_several = is_branch
+                || schema.has_several_messages()
+                || (self.are_distinct_events)(value.part, own, own);
+            is_one_of_several.then(|| own.to_owned())
+        }))
     }
 
     /// `is_always` says that the program changes this part in no record.
@@ -375,7 +382,7 @@ impl FunctionCodec<'_> {
         let options = ExactOptions {
             events: Some(&events),
             message: self
-                .message_in((name, &schema), part, original.as_ref())
+                .message_in((name, &schema), source, original.as_ref())
                 .map_err(mismatch)?,
             is_key: part == RecordPart::Key,
             source: typed
@@ -397,7 +404,7 @@ impl FunctionCodec<'_> {
     fn message_in<'s>(
         &self,
         (name, schema): (SchemaName, &'s Schema),
-        part: RecordPart,
+        &SourcePart { record, part, .. }: &SourcePart<'_>,
         original: Option<&TypedPayload>,
     ) -> Result<Option<&'s str>, String> {
         let is_protobuf = schema.schema_type() == SchemaType::Protobuf;
@@ -415,7 +422,17 @@ impl FunctionCodec<'_> {
         }
         let same_language = original.filter(|it| it.0.schema_type() == schema.schema_type());
         let Some((own, payload)) = same_language else {
-            return Ok(None);
+            let mut headers = record.headers.iter().filter(|_| part == RecordPart::Value);
+            let noted = headers.rfind(|it| it.key == VALUE_MESSAGE);
+            let noted = noted.and_then(|it| str::from_utf8(it.value.as_ref()?).ok());
+            let Some(own) = original.map_or(noted, |it| it.0.message_type(&it.1)) else {
+                return Ok(None);
+            };
+            return message_for(schema, own, |other| {
+                original.is_some_and(|it| it.0.find_message(short_name(other)).is_some())
+                    || original.is_none() && schema.has_several_messages()
+                    || (self.are_distinct_events)(part, own, other)
+            });
         };
         let names = [own.message_name(payload), own.local_message_name(payload)];
         let same = names.into_iter().find_map(|it| schema.find_message(it?));

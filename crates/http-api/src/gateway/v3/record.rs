@@ -40,6 +40,8 @@ struct PartFormat {
 struct SentPart {
     format: PartFormat,
     data: String,
+    /// The Protobuf message type, unless it is the first.
+    message: Option<String>,
 }
 
 #[derive(Clone)]
@@ -75,7 +77,12 @@ impl RecordConverter {
         };
         let mut reports = [Value::Null, Value::Null];
         for (at, sent) in parts.into_iter().enumerate() {
-            let Some(SentPart { format, data }) = sent else {
+            let Some(SentPart {
+                format,
+                data,
+                message,
+            }) = sent
+            else {
                 continue;
             };
             let resolved = match self.previous[at].take() {
@@ -88,7 +95,7 @@ impl RecordConverter {
             } = resolved.clone();
             self.previous[at] = Some((format, resolved));
             let may_block = is_large || encoder.schema_id().is_some();
-            let encode = move || encoder.encode(PARTS[at], None, &data);
+            let encode = move || encoder.encode(PARTS[at], message.as_deref(), &data);
             let bytes = if may_block {
                 call.service().convert(encode).await?
             } else {
@@ -143,8 +150,10 @@ fn parse_header(json: JsonSlice<'_>) -> Result<(String, Option<Vec<u8>>), Gatewa
 
 fn parse_part(json: JsonSlice<'_>, what: &str) -> Result<Option<SentPart>, GatewayError> {
     let (mut format, mut data, mut schemas) = (PartFormat::default(), None, Vec::new());
+    let mut message = None;
     for (name, value) in json.members(what)? {
         match &*name {
+            "message" => message = Some(string(&name, value)?),
             "data" => data = Some(value.text().to_owned()),
             "type" => format.data_type = Some(string(&name, value)?.to_ascii_uppercase()),
             "subject" => format.subject = Some(string(&name, value)?),
@@ -163,7 +172,11 @@ fn parse_part(json: JsonSlice<'_>, what: &str) -> Result<Option<SentPart>, Gatew
             "Only one of schema, schema_id and schema_version can be set.",
         ));
     }
-    Ok(data.map(|data| SentPart { format, data }))
+    Ok(data.map(|data| SentPart {
+        format,
+        data,
+        message,
+    }))
 }
 
 async fn resolve(
