@@ -5,13 +5,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use ottla_tests::broker::ottla_program;
-use ottla_tests::client::connect_to;
 use ottla_tests::ports::free_port;
 use ottla_tests::probe::broker_count;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{Suite, wait};
 use tempfile::TempDir;
-use tokio::runtime::Runtime;
 
 use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
@@ -147,13 +145,13 @@ fn witness() {
     let mut cluster = KafkaStyleCluster::new(&[COMBINED, COMBINED, "controller"]);
     cluster.start_all();
     let at = cluster.wait_for_brokers(1, 2);
-    let runtime = Runtime::new().expect("a runtime");
-    let client = runtime.block_on(connect_to(&at));
-    wait::until("the third node has joined", SETTLED_WITHIN, || {
-        let quorum = runtime.block_on(client.admin().describe_quorum()).ok()?;
-        (quorum.voters.len() == 3).then_some(())
+    // A founder is listed as a voter before it has registered, and only a registered node can be a witness.
+    let controller = cluster.nodes[2].process.as_ref().expect("it runs");
+    wait::until("the third node has started", SETTLED_WITHIN, || {
+        controller.log().contains("Serving metrics").then_some(())
     });
-    ottla_at(&at, "topic create t --partitions 4 --replication-factor 2").succeed();
+    let created = ottla_at(&at, "topic create t --partitions 4 --replication-factor 2").succeed();
+    assert!(!created.stderr.contains("no witness"), "{created}");
     cluster.nodes[0].process = None;
     produce_numbers(&at, "t", 0..100);
     expect_numbers(&at, "t", 0..100);

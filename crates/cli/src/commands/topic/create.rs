@@ -83,6 +83,13 @@ impl CreateTopicArgs {
             .admin()
             .create_topics(&topics, self.validate_only)
             .await?;
+        let mut factors = outcomes.iter().flatten().map(|it| it.replication_factor);
+        // A controller node can be a witness too, and is not listed as a broker.
+        let placement = if factors.any(|it| it == Some(2)) {
+            client.admin().describe_placement().await.ok().flatten()
+        } else {
+            None
+        };
         let mut output = Output::new();
         let outcomes =
             self.names
@@ -100,8 +107,13 @@ impl CreateTopicArgs {
                 });
         let has_room_for_witness = client.view().brokers.len() > 2;
         report_each(outcomes, |created| {
+            let witness = placement
+                .as_ref()
+                .and_then(|it| it.witness(&created.name, 0));
             match created.replication_factor {
-                Some(2) if has_room_for_witness => two_replicas::note_one_disk(&created.name),
+                Some(2) if has_room_for_witness || witness.is_some() => {
+                    two_replicas::note_one_disk(&created.name);
+                }
                 Some(2) => two_replicas::warn(&created.name),
                 _ => {}
             }
