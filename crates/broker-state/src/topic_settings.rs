@@ -180,7 +180,7 @@ impl TopicSettings {
 
     /// Whether DeleteRecords is allowed: not for topics that are only compacted.
     pub fn allows_deletion(&self) -> bool {
-        self.config.cleanup.delete || !self.config.cleanup.compact
+        self.config.cleanup.allows_deletion()
     }
 }
 

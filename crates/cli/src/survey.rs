@@ -15,6 +15,7 @@ use ottla_client::admin::{
 };
 use ottla_client::cluster::{ClusterView, PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientConfig, ClientError, TopicPartition};
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::backlog_report::BacklogReport;
 use ottla_protocol::extensions::delay_report::DelayReport;
 use ottla_protocol::extensions::network_report::NetworkReport;
@@ -256,8 +257,8 @@ impl TopicLimits {
         let value = |name: &str| entries.iter().find(|it| it.name == name)?.value.as_deref();
         // −1 means no limit.
         let number = |name: &str| value(name)?.parse::<u64>().ok();
-        let policy = value("cleanup.policy").unwrap_or_default();
-        let deletes = policy.contains("delete");
+        let policy = CleanupPolicy::parse(value("cleanup.policy").unwrap_or_default());
+        let deletes = policy.delete;
         TopicLimits {
             min_in_sync: number("min.insync.replicas").unwrap_or(1) as usize,
             needs_majority: value("ottla.flush").is_some(),
@@ -265,7 +266,7 @@ impl TopicLimits {
             retention_bytes: number("retention.bytes").filter(|_| deletes),
             segment_bytes: number("segment.bytes").unwrap_or(0),
             segment_ms: number("segment.ms"),
-            is_compacted: policy.contains("compact"),
+            is_compacted: policy.compact,
             is_in_store: ["remote.storage.enable", BACKUP]
                 .map(value)
                 .contains(&Some("true")),

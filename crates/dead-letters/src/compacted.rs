@@ -3,6 +3,7 @@
 
 use ottla_client::admin::{ConfigResource, Job};
 use ottla_job_rules::redriven::reached_topics;
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 
 use crate::queue::DeadLetterQueue;
@@ -49,7 +50,7 @@ async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
             configs
                 .iter()
                 .any(|entry| match (&*entry.name, &entry.value) {
-                    ("cleanup.policy", Some(policy)) => policy.contains("compact"),
+                    ("cleanup.policy", Some(policy)) => CleanupPolicy::parse(policy).compact,
                     (KEY_INDEX, Some(index)) => KeyIndex::of_config(index) == KeyIndex::Latest,
                     _ => false,
                 })

@@ -4,6 +4,7 @@ use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::records::{BatchBuilder, Compression};
 use ottla_protocol::{ErrorCode, Offset};
 
@@ -88,7 +89,7 @@ impl Ledger {
             .ok()?;
         let value = |name: &str| configs.iter().find(|it| it.name == name)?.value.as_ref();
         let limit = |name| value(name)?.trim().parse().ok().filter(|it| *it >= 0);
-        let is_compacted = value("cleanup.policy")?.contains("compact");
+        let is_compacted = CleanupPolicy::parse(value("cleanup.policy")?).compact;
         limit("retention.ms").filter(|_| limit("retention.bytes").is_none() && !is_compacted)
     }
 

@@ -18,6 +18,7 @@
 //! - [`fetch`] encodes a Fetch response around slices of the log.
 //! - [`client_codec`] encodes requests and decodes responses for clients.
 //! - [`records`] validates record batches, and compresses and decompresses them within limits.
+//! - `cleanup_policy` reads the topic config of that name.
 //! - [`token_bucket`] does the arithmetic of quotas and other rate limits, for all crates that have one.
 //! - [`generation`] defines what brokers exchange to detect copies of log directories.
 //! - [`extensions`] defines Ottla's own administration protocol, which travels inside Kafka's.
@@ -25,6 +26,7 @@
 
 pub mod address;
 pub mod api;
+mod cleanup_policy;
 pub mod client_codec;
 pub mod compatibility;
 pub mod error;
@@ -51,6 +53,7 @@ pub mod wire;
 #[cfg(test)]
 mod wire_vectors;
 
+pub use cleanup_policy::CleanupPolicy;
 pub use error::ErrorCode;
 pub use response_errors::ErrorCodes;
 pub use types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, ProducerEpoch, TopicId};

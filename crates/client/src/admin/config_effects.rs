@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::is_job_secret;
 
@@ -148,18 +149,18 @@ struct Cleanup {
 
 impl Cleanup {
     fn of(value: impl Fn(&str) -> Option<String>) -> Cleanup {
-        let policy = value(POLICY).unwrap_or_default();
+        let policy = CleanupPolicy::parse(&value(POLICY).unwrap_or_default());
         let limit = |name| {
             value(name)?
                 .trim()
                 .parse()
                 .ok()
-                .filter(|it| *it >= 0 && policy.contains("delete"))
+                .filter(|it| *it >= 0 && policy.delete)
         };
         Cleanup {
             age_ms: limit(RETENTION_MS),
             bytes: limit(RETENTION_BYTES),
-            compacts: policy.contains("compact"),
+            compacts: policy.compact,
             compaction_delays_ms: COMPACTION_DELAYS.map(|name| value(name)?.trim().parse().ok()),
         }
     }
@@ -261,7 +262,7 @@ impl Admin<'_> {
         let policy = policy.and_then(|it| it.value.as_ref());
         Some(MovingKeys {
             topic,
-            is_compacted: policy.is_none_or(|it| it.contains("compact")),
+            is_compacted: policy.is_none_or(|it| CleanupPolicy::parse(it).compact),
         })
     }
 

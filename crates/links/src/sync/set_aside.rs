@@ -15,6 +15,7 @@ use ottla_metadata::image::TopicImage;
 use ottla_metadata::operations::{
     CloneSource, CreateTopics, GENERATIONS_MAX, TopicSpec, is_set_aside_from,
 };
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, forwarded_topic};
 use ottla_protocol::extensions::links::{
     MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, SET_ASIDE,
@@ -110,7 +111,7 @@ pub(super) async fn rejoin(
     if !mirror
         .configs
         .get("cleanup.policy")
-        .is_some_and(|it| it.contains("compact"))
+        .is_some_and(|it| CleanupPolicy::parse(it).compact)
     {
         wait_for_ends(round, &mirror.name, &shared).await?;
         let before = (0..)

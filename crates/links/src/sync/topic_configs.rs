@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ottla_client::admin::{AlterConfigOp, ConfigEntry, ConfigSource};
 use ottla_metadata::config::{JOB_PRINCIPAL, topic_key};
 use ottla_metadata::image::{Configs, TopicImage};
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, NO_USER, is_job_config};
 use ottla_protocol::extensions::links::Remedy;
 use ottla_protocol::extensions::state::StateKind::Jobs;
@@ -62,7 +63,7 @@ impl ConfigChanges {
     ) {
         let life_ms = value_of(source, "delete.retention.ms").parse::<i64>();
         if life_ms.is_ok_and(|it| it < SHORT_TOMBSTONE_LIFE_MS)
-            && value_of(source, "cleanup.policy").contains("compact")
+            && CleanupPolicy::parse(value_of(source, "cleanup.policy")).compact
             && !round.link.accepts_missed_tombstones
         {
             self.short_lived.push(name.to_owned());

@@ -1,5 +1,6 @@
 //! The topic config of the index for lookups of keys.
 
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use ottla_protocol::extensions::partition_counts::{
@@ -85,7 +86,7 @@ impl TopicImage {
 /// Whether a topic with these overrides has a policy of its own that compacts it.
 pub(crate) fn is_compacted(configs: &Configs) -> bool {
     let policy = configs.get("cleanup.policy");
-    policy.is_some_and(|it| it.contains("compact"))
+    policy.is_some_and(|it| CleanupPolicy::parse(it).compact)
 }
 
 /// Whether a topic with these overrides has a key index, or needs one because its old keys are only in the object store.

@@ -50,8 +50,7 @@ pub(crate) use mirror::REOPENED;
 pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;
 pub use resolved::{
-    CleanupPolicy, ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode,
-    TopicTimestampType,
+    ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode, TopicTimestampType,
 };
 pub use schema_rules::{SchemaCheck, SchemaRule, SubjectStrategy};
 pub use subscription::{CLIENT_SELECTORS, DEFAULT_PUSH_INTERVAL_MS, MetricsSubscription};

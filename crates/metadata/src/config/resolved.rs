@@ -1,5 +1,6 @@
 //! The effective configuration of a topic: every key resolved to a typed value.
 
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::extensions::lookup::{KEY_INDEX, KeyIndex};
 use ottla_protocol::types::NodeId;
@@ -94,15 +95,6 @@ pub struct TopicConfig {
     pub segment_ms: i64,
     /// `unclean.leader.election.enable`.
     pub unclean_leader_election_enable: bool,
-}
-
-/// `cleanup.policy`; with neither, all records are kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CleanupPolicy {
-    /// Keeps the last record of each key.
-    pub compact: bool,
-    /// Deletes segments by age and size.
-    pub delete: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -216,12 +208,7 @@ impl ConfigValues {
     }
 
     fn cleanup(&self) -> CleanupPolicy {
-        let policies = self.list("cleanup.policy");
-        let has = |name: &str| policies.iter().any(|policy| policy == name);
-        CleanupPolicy {
-            compact: has("compact"),
-            delete: has("delete"),
-        }
+        CleanupPolicy::of(self.list("cleanup.policy").iter().map(String::as_str))
     }
 
     fn compression(&self) -> TopicCompression {

@@ -210,7 +210,9 @@ mod tests {
     use ottla_protocol::types::NodeId;
 
     use super::*;
-    use crate::config::{CleanupPolicy, ThrottledReplicas, TopicCompression, TopicFlushMode};
+    use ottla_protocol::CleanupPolicy;
+
+    use crate::config::{ThrottledReplicas, TopicCompression, TopicFlushMode};
 
     fn validate(overrides: &[(&str, &str)]) -> Result<TopicConfig, InvalidConfig> {
         let overrides = overrides

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::Client;
 use ottla_client::admin::ConfigResource;
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::records::Record;
 use ottla_record_formats::decode::{data_of, schema_reference};
 use ottla_record_formats::{RecordPart, SchemaName};
@@ -78,7 +79,8 @@ impl TrialTargets {
                 .and_then(|it| it.get(name))
                 .map(String::as_str)
         };
-        if result.key.is_none() && config("cleanup.policy").is_some_and(|it| it.contains("compact"))
+        if result.key.is_none()
+            && config("cleanup.policy").is_some_and(|it| CleanupPolicy::parse(it).compact)
         {
             return Err(format!(
                 "topic {topic} would reject a result without a key, because it is compacted"

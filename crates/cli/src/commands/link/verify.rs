@@ -8,6 +8,7 @@ use clap::Args;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, IsolationLevel, TopicPartition};
 use ottla_links::operator::ChangeOptions;
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, CompressionError, RECORD_BYTES_ANY, Record};
 use serde_json::json;
@@ -152,7 +153,7 @@ async fn compare_topic(
     );
     let may_have_holes = configs
         .iter()
-        .any(|(name, value)| name != "cleanup.policy" || value.contains("compact"));
+        .any(|(name, value)| name != "cleanup.policy" || CleanupPolicy::parse(value).compact);
     let (here, there) = (
         ranges(clients[0], names[0], partitions).await?,
         ranges(clients[1], names[1], partitions).await?,

@@ -9,6 +9,7 @@ use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{
     Governs, TopicConfigDefaults, defaults_for, dynamic_topic_default_setting, is_true, topic_key,
 };
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::extensions::jobs::FORWARD_TO;
 use ottla_protocol::records::restored::RESTORING;
 
@@ -195,9 +196,12 @@ impl SettingRules {
     fn exceeded(&self, configs: &ConfigValues, contents: &TopicContents) -> ConfigValues {
         let policy = self.effective(configs, POLICY);
         let mut names = Vec::new();
-        if !self.is_known(configs, POLICY) && policy.is_none_or(|it| it.contains("compact")) {
+        if !self.is_known(configs, POLICY)
+            && policy.is_none_or(|it| CleanupPolicy::parse(it).compact)
+        {
             names.push(POLICY);
-        } else if policy.is_none_or(|it| it.contains("delete")) && !configs.contains_key(FORWARD_TO)
+        } else if policy.is_none_or(|it| CleanupPolicy::parse(it).delete)
+            && !configs.contains_key(FORWARD_TO)
         {
             let age_ms = contents
                 .oldest_ms

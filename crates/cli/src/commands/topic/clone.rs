@@ -6,6 +6,7 @@ use clap::Args;
 use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::operations::CLONE_CONFIG;
+use ottla_protocol::CleanupPolicy;
 use serde_json::json;
 
 use crate::connect::ConnectArgs;
@@ -149,7 +150,10 @@ impl CloneTopicArgs {
             .await?;
         if configs.iter().any(|it| {
             it.name == "cleanup.policy"
-                && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+                && it
+                    .value
+                    .as_ref()
+                    .is_some_and(|it| CleanupPolicy::parse(it).compact)
         }) {
             return Err(CommandError::failed(format!(
                 "{source} is compacted, so it cannot be cloned as of an earlier point: \

@@ -9,6 +9,7 @@ use ottla_client::offsets::target::{ResetTarget, parse_to, time_advice};
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_metadata::acl::Operation;
 use ottla_platform::clock;
+use ottla_protocol::CleanupPolicy;
 use ottla_protocol::Offset;
 use serde_json::json;
 
@@ -208,8 +209,10 @@ async fn check_trimmable(client: &Client, topic: &str) -> Result<(), CommandErro
     }) {
         message!("{topic} is a waiting topic: pending records that you delete are not forwarded");
     }
-    let is_only_compacted =
-        |it: &ConfigEntry| it.name == "cleanup.policy" && it.value.as_deref() == Some("compact");
+    let is_only_compacted = |it: &ConfigEntry| {
+        let policy = it.value.as_deref().filter(|_| it.name == "cleanup.policy");
+        policy.is_some_and(|it| !CleanupPolicy::parse(it).allows_deletion())
+    };
     if configs.is_ok_and(|it| it.iter().any(is_only_compacted)) {
         return Err(CommandError::Failed(format!(
             "{topic} cannot be trimmed, because its cleanup.policy is compact: the policy must include delete"

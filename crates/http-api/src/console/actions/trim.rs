@@ -123,9 +123,9 @@ impl ConsoleAction for DeleteRecordsAction {
             .topic_defaults()
             .configs
             .resolve(&topic.configs);
-        if is_internal(&topic.name) || !config.cleanup.delete {
+        if is_internal(&topic.name) || !config.cleanup.allows_deletion() {
             return Err(PageError::invalid(
-                "Records cannot be deleted from an internal topic, or from one whose cleanup.policy lacks delete.",
+                "Records cannot be deleted from an internal topic, or from one whose cleanup.policy is only compact.",
             ));
         }
         let now_ms = visit.broker().clock.now_ms();
