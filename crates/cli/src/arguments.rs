@@ -96,9 +96,8 @@ pub(crate) enum OttlaCommand {
     Schema(schema::SchemaCommand),
     Apply(apply::ApplyArgs),
     Backup(backup::BackupArgs),
-    Restore(restore::RestoreArgs),
-    #[command(subcommand)]
-    Recover(recover::RecoverCommand),
+    Restore(Box<restore::RestoreArgs>),
+    Recover(Box<recover::RecoverArgs>),
     #[command(subcommand)]
     Store(store::StoreSubcommand),
     Health(health::HealthArgs),

@@ -158,6 +158,7 @@ fn any_recovery(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput
             last_entry: random.once_in(2).then_some((LeaderEpoch(1), 7)),
         },
         surveyed: topic.partitions[0].members().collect(),
+        continuation: None,
     });
     MetadataInput::ForceLeaders(ForceLeaders {
         partitions: chosen.collect(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, NodeId, Offset};
 use ottla_storage::{Log, LogIndex};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,9 @@ pub struct ReplicaSummary {
     /// The leader epoch of the last record, if the log still knows it. For a witness that does not, it is an upper
     /// bound.
     pub last_record_epoch: Option<LeaderEpoch>,
+    /// The checksum of the last batch, if the log has it.
+    #[serde(default)]
+    pub last_batch_crc: Option<u32>,
     pub newest_timestamp_ms: Option<i64>,
     /// The first offset of the oldest open transaction.
     pub open_transaction_offset: Option<Offset>,
@@ -49,6 +53,8 @@ impl ReplicaSummary {
             .or(purged.map(|id| id.term));
         // The timestamp is only shown to the operator, and corrupt data must not prevent a recovery.
         let newest = log.max_timestamp(end_offset).unwrap_or_default();
+        let last_batch = log.read(Offset(end_offset.0 - 1), 1, true, end_offset).ok();
+        let last_batch = last_batch.and_then(|it| BatchHeader::parse(&it.slices.first()?.bytes));
         let producers = log.producers();
         let mut electorates = Vec::new();
         if let Some((_, bytes)) = log.last_membership(LogIndex::MAX) {
@@ -64,6 +70,7 @@ impl ReplicaSummary {
             term: voted.max(state.last.map(|id| id.term)).unwrap_or_default(),
             end_offset,
             last_record_epoch,
+            last_batch_crc: last_batch.map(|it| it.crc),
             newest_timestamp_ms: newest.map(|it| it.timestamp),
             open_transaction_offset: producers.iter().filter_map(|it| it.transaction_start).min(),
             electorates,

@@ -119,7 +119,7 @@ def speed(lab: Lab) -> None:
     file = lab.directory / "t.backup"
     cluster.ottla(f"backup {file} --topic t --data")
     os.sync()
-    from_store = restored("a", "store restore-topic t --as a --yes")
+    from_store = restored("a", "restore --topic t --as a")
     from_file = restored("b", f"restore {file} --topic t --as b")
     before = copied()
     cluster.ottla("config alter topic t --set remote.storage.enable=true")

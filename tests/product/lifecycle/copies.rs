@@ -45,7 +45,7 @@ fn an_event_store_keeps_its_history_and_its_conditions_in_copies_of_copies() {
     };
     let through_store = |topic: &str, name: &str| {
         broker.run("store backup");
-        broker.run(&format!("store restore-topic {topic} --as {name} --yes"));
+        broker.run(&format!("restore --topic {topic} --as {name}"));
     };
     broker.run("topic clone store cloned-mirror");
     through_file("cloned-mirror", "filed-clone");
@@ -84,7 +84,7 @@ fn a_doubled_topic_keeps_its_order_in_a_backup_in_the_store() {
     broker.run(&format!("produce in --key {key} --value 2"));
     broker.run("store backup");
     broker.run("topic delete in --yes");
-    broker.run("store restore-topic in --yes");
+    broker.run("restore --topic in");
     broker.run(&format!("get in {key}")).expect_lines(&["2"]);
     broker
         .run(&format!("get in {key} --history"))
@@ -122,7 +122,7 @@ fn every_copy_of_dead_letters_knows_which_were_redriven() {
     broker.run("store backup");
     broker.run("topic delete dlq.f dlq.f.handled --yes");
     for topic in ["dlq.f", "dlq.f.handled"] {
-        broker.run(&format!("store restore-topic {topic} --yes"));
+        broker.run(&format!("restore --topic {topic}"));
     }
 
     for copy in [&restored, &mirror, &broker] {
@@ -146,7 +146,7 @@ fn a_subscription_and_a_capture_continue_in_a_restored_topic() {
     broker.run("capture flush c");
     broker.run("store backup");
     broker.run("topic delete in --yes");
-    broker.run("store restore-topic in --yes");
+    broker.run("restore --topic in");
     broker.run("group reset-offsets ottla.job.p --topic in --to latest --execute");
     resume();
     write(&broker, "in", &["ann:2"]);

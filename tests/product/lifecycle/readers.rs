@@ -75,7 +75,7 @@ fn compaction_keeps_the_newest_committed_record_of_each_key() {
 
     broker.run("config alter topic table --set ottla.remote.backup=true");
     broker.run("store backup");
-    broker.run("store restore-topic table --as restored --yes");
+    broker.run("restore --topic table --as restored");
     assert_eq!(without_fillers(&broker, "restored"), ["7"]);
     broker.run("get restored ann").expect_lines(&["7"]);
     expect_conflict(append(&broker, "restored", "8", 1));
@@ -156,7 +156,7 @@ fn aborted_records_reach_no_table_dead_letter_or_restored_topic() {
     broker.expect_values("dlq.f", &["2", "4"]);
     assert_eq!(around.lake.column(&broker, "value"), ["2", "4"]);
     broker.run("store backup");
-    broker.run("store restore-topic in --as restored --yes");
+    broker.run("restore --topic in --as restored");
     assert_eq!(site.values("restored"), ["2", "4"]);
 }
 

@@ -9,11 +9,11 @@ use crate::product::common::run::offline;
 pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(
         suite;
-        recovery_of_a_copy_pauses_its_jobs,
+        recovery_of_a_copy_pauses_its_jobs_and_links,
     );
 }
 
-fn recovery_of_a_copy_pauses_its_jobs() {
+fn recovery_of_a_copy_pauses_its_jobs_and_links() {
     let endpoint = TestEndpoint::start(|_, _| status("200 OK"));
     let mut broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &endpoint.url)]);
     broker.run(&format!(
@@ -24,6 +24,11 @@ fn recovery_of_a_copy_pauses_its_jobs() {
         .function("create f --topic in --to out", ".")
         .succeed();
     broker.run("topic create timers -c ottla.forward.to=in");
+    let source = JobBroker::with_settings(&[]);
+    broker.run(&format!(
+        "link create dr --source {} --topic other",
+        source.0.bootstrap()
+    ));
     broker.0.terminate().expect("it stops");
     offline(&[
         "recover",
@@ -38,6 +43,7 @@ fn recovery_of_a_copy_pauses_its_jobs() {
     .expect_text("jobs will be paused");
     broker.0.start_again().expect("it starts");
 
+    broker.run("link describe dr").expect_text("paused");
     broker.feed("1");
     for job in ["hook", "f", "forward.timers"] {
         broker.expect_job(job, "paused");

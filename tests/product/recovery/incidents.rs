@@ -12,6 +12,7 @@ use crate::product::common::run::{
     produce_numbers, wait_for_in_sync,
 };
 use crate::product::common::tiered_topic::files_in;
+use crate::product::recovery::from_backup::advice_with;
 use crate::product::replicas::witnesses;
 use crate::product::tiering::tiered_safety::copy_directory;
 
@@ -318,6 +319,9 @@ fn two_of_three(_: &BrokerProcess) {
         json_lines(&recover(&cluster, "2,3").args(["--dry-run", "--json"]).run()).pop()
     });
     assert_eq!(plan["metadata_from"], 1, "{plan}");
+    advice_with(&at, "$ ottla recover majority --config FILE --lost 2,3")
+        .expect_text("all records: no replica survives")
+        .expect_text("Restore from the object store: not possible");
     let mut acknowledged = load.acknowledgements();
     drop(load);
     let all = acknowledged.count();

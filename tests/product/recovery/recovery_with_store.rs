@@ -108,11 +108,11 @@ fn recovery_keeps_stored_records_acls_and_transactions_despite_interruptions() {
     for command in ["store pause --yes", "store adopt --accept-loss --yes"] {
         complete_despite_interruptions(|| ottla_at(&survivor, command));
     }
-    let restore = || ottla_at(&survivor, "store restore-topic tiered --as restored");
+    let restore = || ottla_at(&survivor, "restore --topic tiered --as restored");
     eventually("the broker writes to the store again", || {
         restore().arg("--dry-run").run().code == Some(0)
     });
-    complete_despite_interruptions(|| restore().arg("--yes"));
+    complete_despite_interruptions(restore);
     ottla_at(&survivor, "topic delete tiered --yes").succeed();
     complete_despite_interruptions(|| ottla_at(&survivor, "store prune --yes"));
     let restored = TestTopic::existing(&survivor, "restored");

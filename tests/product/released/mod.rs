@@ -93,5 +93,9 @@ fn has_step(changelog: &str, offer: &ReleasedFeature) -> bool {
     };
     let section = changelog.split("### Removed and changed names").nth(1);
     let section = section.and_then(|it| it.split("\n#").next());
-    section.is_some_and(|it| it.contains(&format!("`{name}`")))
+    let is_of_command = matches!(offer.kind, FeatureKind::Command | FeatureKind::Flag);
+    let removed_command = format!("| `ottla {}` |", offer.name);
+    section.is_some_and(|it| {
+        it.contains(&format!("`{name}`")) || is_of_command && it.contains(&removed_command)
+    })
 }

@@ -71,16 +71,12 @@ fn damaged_increment() {
     let damaged = &backup_files(&store, ".segment")[1];
     flip_a_bit(damaged);
     offline(&["dump", &store.url(), "--records"]).fail();
-    ottla_line(&broker, "store restore-topic t --as whole --yes")
+    ottla_line(&broker, "restore --topic t --as whole")
         .fail()
         .expect_error_text(name_of(damaged));
     wait_for_finding(&broker, "store-restoring", name_of(damaged));
     run(&broker, "topic delete whole --yes");
-    run(
-        &broker,
-        "store restore-topic t --as rest --yes --accept-loss",
-    )
-    .expect_text(name_of(damaged));
+    run(&broker, "restore --topic t --as rest --accept-loss").expect_text(name_of(damaged));
     TestTopic::existing(&topic.at, "rest").expect(0..100);
 }
 
@@ -90,13 +86,13 @@ fn healing() {
     let topic = three_objects(&broker, "t");
     let lost = &backup_files(&store, ".segment")[1];
     fs::remove_file(lost).expect("it is there");
-    ottla_line(&broker, "store restore-topic t --as copy --yes")
+    ottla_line(&broker, "restore --topic t --as copy")
         .fail()
         .expect_text(name_of(lost));
     run(&broker, "store backup");
     run(
         &broker,
-        "store restore-topic t --as copy --yes -c ottla.remote.backup=false",
+        "restore --topic t --as copy -c ottla.remote.backup=false",
     );
     TestTopic::existing(&topic.at, "copy").expect(0..300);
     run(&broker, "topic delete copy --yes");
@@ -114,7 +110,7 @@ fn healing() {
         &broker,
         &format!("store prune --topic t --kept {name} --yes"),
     );
-    run(&broker, "store restore-topic t --as again --yes");
+    run(&broker, "restore --topic t --as again");
     TestTopic::existing(&topic.at, "again").expect(0..300);
 }
 
@@ -147,7 +143,7 @@ fn waiting() {
     wait_for_finding(&broker, "store-restoring", "no-manifest-0 (0%)");
     run(
         &broker,
-        "store restore-topic no-manifest --as found --yes --accept-loss",
+        "restore --topic no-manifest --as found --accept-loss",
     );
     TestTopic::existing(&broker.bootstrap(), "found").expect(0..300);
 }
@@ -184,7 +180,7 @@ fn kept_twice() {
         run(&broker, "store adopt --yes --accept-loss");
         run(&broker, "store backup");
     }
-    let plan = run(&broker, "store restore-topic t --as first --yes --kept");
+    let plan = run(&broker, "restore --topic t --as first --kept");
     let names = kept_names(&plan.stdout);
     assert_eq!(names.len(), 2, "{}", plan.stdout);
     TestTopic::existing(&at, "first").expect(0..35);
@@ -194,15 +190,12 @@ fn kept_twice() {
     });
     ottla_line(
         &broker,
-        &format!("store restore-topic t --as gone --yes --kept={}", names[0]),
+        &format!("restore --topic t --as gone --kept={}", names[0]),
     )
     .fail();
     run(
         &broker,
-        &format!(
-            "store restore-topic t --as second --yes --kept={}",
-            names[1]
-        ),
+        &format!("restore --topic t --as second --kept={}", names[1]),
     );
     TestTopic::existing(&at, "second").expect(100..112);
     eventually("the other one is pruned", || {
@@ -229,9 +222,9 @@ fn spanning() {
     run(&broker, "store adopt --yes --accept-loss");
     run(&broker, "store backup");
     offline(&["dump", &store.url(), "--records"]).succeed();
-    run(&broker, "store restore-topic t --as newest --yes");
+    run(&broker, "restore --topic t --as newest");
     TestTopic::existing(&at, "newest").expect((0..50).chain(1_000..1_010));
-    run(&broker, "store restore-topic t --as earlier --yes --kept");
+    run(&broker, "restore --topic t --as earlier --kept");
     TestTopic::existing(&at, "earlier").expect(0..55);
 }
 
@@ -249,7 +242,7 @@ fn kept() {
     run(&broker, "store adopt --yes --accept-loss");
     run(&broker, "store backup");
     wait_for_finding(&broker, "store-backup-kept", "t-0");
-    run(&broker, "store restore-topic t --as newest --yes");
+    run(&broker, "restore --topic t --as newest");
     TestTopic::existing(&topic.at, "newest").expect((0..100).chain(1_000..1_100));
     run(&broker, "store pause --yes");
     let aside = store.0.path().join("aside");
@@ -262,26 +255,23 @@ fn kept() {
     }
     run(&broker, "store adopt --yes");
     eventually("the broker writes to the store again", || {
-        ottla_line(
-            &broker,
-            "store restore-topic t --as earlier --dry-run --kept",
-        )
-        .run()
-        .code
+        ottla_line(&broker, "restore --topic t --as earlier --dry-run --kept")
+            .run()
+            .code
             == Some(0)
     });
-    run(&broker, "store restore-topic t --as earlier --yes --kept");
+    run(&broker, "restore --topic t --as earlier --kept");
     TestTopic::existing(&topic.at, "earlier").expect(0..200);
     ottla_line(&broker, "store prune --topic typo --yes")
         .fail()
         .expect_error_text("no topic named typo");
     run(&broker, "store prune --topic newest --yes");
-    run(&broker, "store restore-topic t --as again --dry-run --kept");
+    run(&broker, "restore --topic t --as again --dry-run --kept");
     eventually("the kept backup is pruned", || {
         run(&broker, "store prune --topic t --yes");
         !run_dump(&store).contains("kept backup")
     });
-    ottla_line(&broker, "store restore-topic t --as gone --yes --kept")
+    ottla_line(&broker, "restore --topic t --as gone --kept")
         .fail()
         .expect_error_text("leave out --kept");
 }

@@ -13,7 +13,7 @@ use super::backups::{
     BACKUP, COMPACTED, INTERVAL, backup_files, group_offset, on_demand, run, start, table, write,
 };
 use crate::product::common::job_broker::JobBroker;
-use crate::product::common::run::{offline, ottla_at, ottla_line};
+use crate::product::common::run::{json_lines, offline, ottla_at, ottla_line};
 use crate::product::common::tiered_topic::{
     DirectoryStore, TIERED, TestTopic, eventually, files_in,
 };
@@ -32,6 +32,7 @@ pub(crate) fn add(suite: &mut Suite) {
         a_deleted_topic_comes_back_with_the_positions_of_its_groups_and_jobs,
         a_restored_topic_waits_for_running_consumers_and_continues_its_queues,
         idle_rounds_take_no_room_and_all_rounds_expire,
+        the_list_has_the_times_of_deleted_topics_and_a_repeated_restore_completes_the_first,
     );
 }
 
@@ -88,17 +89,17 @@ fn mistakes() {
     moment(&at);
     moment(&at);
     run(&format!(
-        "store restore-topic tiered --time {flooded} --as beside --yes"
+        "restore --topic tiered --time {flooded} --as beside"
     ));
     TestTopic::existing(&at, "beside").expect((0..250).chain(5_000..5_150));
     assert_eq!(group_offset(&at, "of-tiered"), Some(90));
 
     run("topic delete plain tiered table --yes");
-    ottla_at(&at, "store restore-topic plain --time -1d --yes")
+    ottla_at(&at, "restore --topic plain --time -1d")
         .fail()
         .expect_error_text("which were complete between");
     for name in names {
-        let plan = run(&format!("store restore-topic {name} --time {before} --yes"));
+        let plan = run(&format!("restore --topic {name} --time {before}"));
         assert!(
             !plan.stdout.contains(" retention.bytes=0"),
             "{}",
@@ -142,9 +143,9 @@ fn a_deleted_topic_comes_back_with_the_positions_of_its_groups_and_jobs() {
     });
 
     broker
-        .run("store restore-topic in --yes")
+        .run("restore --topic in")
         .expect_text("continues at its restored position");
-    broker.run("store restore-topic timers --yes");
+    broker.run("restore --topic timers");
     assert_eq!(group_offset(&at, "app"), Some(2));
     broker.run("job resume f");
     broker.run("job resume forward.timers");
@@ -177,11 +178,11 @@ fn a_restored_topic_waits_for_running_consumers_and_continues_its_queues() {
     idle_member::join_as_consumer(&broker, "app", "t");
     run(&broker, "topic delete t other --yes");
 
-    ottla_line(&broker, "store restore-topic other --yes")
+    ottla_line(&broker, "restore --topic other")
         .fail()
         .expect_error_text("group app has members");
-    run(&broker, "store restore-topic other --yes --skip-offsets");
-    run(&broker, "store restore-topic t --yes");
+    run(&broker, "restore --topic other --skip groups");
+    run(&broker, "restore --topic t");
     let starts = topic
         .runtime
         .block_on(topic.client.admin().share_offsets("queue"))
@@ -190,6 +191,49 @@ fn a_restored_topic_waits_for_running_consumers_and_continues_its_queues() {
         Vec::from_iter(starts.into_values().map(|it| it.start)),
         [Some(Offset(10))]
     );
+}
+
+fn the_list_has_the_times_of_deleted_topics_and_a_repeated_restore_completes_the_first() {
+    let store = DirectoryStore::new();
+    let broker = start(on_demand(&store).with(DELAY, HOUR));
+    let topic = TestTopic::create(&broker.bootstrap(), "t", "-c retention.ms=-1");
+    run(&broker, &format!("topic create scratch -c {BACKUP}=false"));
+    run(
+        &broker,
+        "topic create doubled -c ottla.earlier.partition.counts=1 --partitions 2",
+    );
+    topic.produce(0..10);
+    let early = moment(&topic.at);
+    topic.produce(10..20);
+    run(
+        &broker,
+        "group reset-offsets app --topic t --to 15 --execute",
+    );
+    moment(&topic.at);
+    run(&broker, "topic delete t --yes");
+    run(&broker, "restore --list --topic scratch").expect_text("the store has no backup of it");
+    let listed = json_lines(&run(&broker, "restore --list --topic t --json"));
+    assert_eq!(listed[0]["state"], "Deleted");
+    assert!(listed[0]["rounds"]["first_ms"].as_i64() <= Some(early));
+    offline(&["restore", &store.url(), "--list"])
+        .succeed()
+        .expect_text(listed[0]["id"].as_str().expect("an ID"));
+    ottla_line(
+        &broker,
+        "restore --topic doubled --as table -c cleanup.policy=compact",
+    )
+    .fail()
+    .expect_error_text("has doubled");
+
+    // This leaves what a command leaves that is killed before it has set the offsets.
+    run(&broker, "restore --topic t --skip groups");
+    moment(&topic.at);
+    assert_eq!(group_offset(&topic.at, "app"), None);
+    run(&broker, "restore --topic t").expect_error_text("already been restored");
+    assert_eq!(group_offset(&topic.at, "app"), Some(15));
+    ottla_line(&broker, &format!("restore --topic t --time {early}"))
+        .fail()
+        .expect_error_text("already exists");
 }
 
 #[allow(clippy::print_stdout, reason = "it shows what was proven")]
@@ -234,7 +278,7 @@ fn idle_rounds_take_no_room_and_all_rounds_expire() {
     });
     ottla_line(
         &broker,
-        &format!("store restore-topic t --as old --time {empty} --yes"),
+        &format!("restore --topic t --as old --time {empty}"),
     )
     .fail()
     .expect_error_text("No round");

@@ -62,7 +62,7 @@ fn the_backup_of_a_tiered_topic_has_only_its_open_end() {
     offline(&["dump", &store.url(), "--records"])
         .succeed()
         .expect_text("start 105, end 350");
-    ottla_at(&at, "store restore-topic t --as copy --yes").succeed();
+    ottla_at(&at, "restore --topic t --as copy").succeed();
     TestTopic::existing(&at, "copy").expect(105..350);
     ottla_at(&at, "store backup").succeed();
     drop(cluster);

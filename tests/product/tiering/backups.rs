@@ -56,14 +56,14 @@ pub(crate) fn add(suite: &mut Suite) {
 }
 
 /// All topics are backed up, but only when a test asks for it.
-pub(super) fn on_demand(store: &DirectoryStore) -> BrokerSettings {
+pub(crate) fn on_demand(store: &DirectoryStore) -> BrokerSettings {
     store
         .settings()
         .with(BACKUP, "true")
         .with(INTERVAL, "3600000")
 }
 
-pub(super) fn start(settings: BrokerSettings) -> BrokerProcess {
+pub(crate) fn start(settings: BrokerSettings) -> BrokerProcess {
     BrokerProcess::start(BrokerKind::Ottla, settings).expect("it starts")
 }
 
@@ -72,7 +72,7 @@ pub(super) fn run(broker: &BrokerProcess, line: &str) -> ottla_tests::ToolOutput
 }
 
 /// The files of the backups whose names end with this text, in the order of their names.
-pub(super) fn backup_files(store: &DirectoryStore, suffix: &str) -> Vec<PathBuf> {
+pub(crate) fn backup_files(store: &DirectoryStore, suffix: &str) -> Vec<PathBuf> {
     let all = files_in(&store.0.path().join("v1/backups"))
         .into_iter()
         .map(|it| it.0);
@@ -151,17 +151,16 @@ fn same_records() {
 
     let before = records(&at, "t");
     assert_eq!(before.len(), 84);
-    run(&broker, "store restore-topic t --as copy --yes")
-        .expect_text("The backup has the records up to");
+    run(&broker, "restore --topic t --as copy").expect_text("The backup has the records up to");
     assert_eq!(records(&at, "copy"), before);
     run(&broker, "topic delete t --yes");
-    run(&broker, "store restore-topic t --yes");
+    run(&broker, "restore --topic t");
     assert_eq!(records(&at, "t"), before);
     write(&at, "t", 0..1, "later");
     assert_eq!(records(&at, "t").len(), 85);
 }
 
-pub(super) fn group_offset(at: &str, group: &str) -> Option<i64> {
+pub(crate) fn group_offset(at: &str, group: &str) -> Option<i64> {
     let topic = TestTopic::existing(at, "any");
     let found = topic
         .runtime
@@ -244,7 +243,7 @@ fn whole_cluster() {
         .iter()
         .map(|it| metric(it, "ottla_remote_backup_kept_partitions"));
     assert_eq!(kept.sum::<Result<f64, _>>(), Ok(0.0));
-    run(&at, "store restore-topic table --as second --yes");
+    run(&at, "restore --topic table --as second");
     assert_eq!(table(&at, "second"), table(&at, "table"));
 }
 
@@ -257,7 +256,7 @@ fn readers() {
     run(&broker, "consume out -f earliest -n 1");
     run(&broker, "store backup");
     run(&broker, "topic delete in --yes");
-    run(&broker, "store restore-topic in --yes").expect_text("Job f reads this topic");
+    run(&broker, "restore --topic in").expect_text("Job f reads this topic");
     run(
         &broker,
         "group reset-offsets ottla.job.f --topic in --to latest --execute",
@@ -278,12 +277,12 @@ fn expired() {
     tiered.wait_for(OffsetSpec::LatestTiered, 99);
     run(&old, "store backup");
     for topic in ["plain", "tiered"] {
-        let restore = format!("store restore-topic {topic} --as {topic}-copy --yes");
+        let restore = format!("restore --topic {topic} --as {topic}-copy");
         run(&old, &restore).expect_text("retention.ms=-1");
     }
     run(
         &old,
-        "store restore-topic plain --as chosen --yes -c retention.ms=1000",
+        "restore --topic plain --as chosen -c retention.ms=1000",
     )
     .expect_text("retention.ms=1000");
     run(&old, "store backup");
@@ -417,7 +416,7 @@ fn cleanup() {
     wait_for_checkpoints(&store);
     run(
         &broker,
-        "store restore-topic t --as early --yes -c ottla.remote.backup=false",
+        "restore --topic t --as early -c ottla.remote.backup=false",
     );
     TestTopic::existing(&topic.at, "early").expect(0..34);
     run(&broker, "topic delete early --yes");
@@ -488,7 +487,7 @@ fn deleted_keys() {
     });
     server.proxy().fault = None;
     run(&broker, "store backup");
-    run(&broker, "store restore-topic t --as copy --yes");
+    run(&broker, "restore --topic t --as copy");
     let restored = table(&at, "copy");
     assert_eq!(restored, table(&at, "t"));
     let returned = (0..40)

@@ -92,7 +92,7 @@ fn tiered_store_is_untouched_by_an_old_copy_until_the_copy_adopts_it() {
     assert!(page.contains("cannot use the object store"), "{page}");
     let expected = || (0..1_050).chain(5_000..5_200);
     stale.expect(expected());
-    for line in ["store prune --yes", "store restore-topic new --yes"] {
+    for line in ["store prune --yes", "restore --topic new"] {
         ottla_line(&drill, line)
             .fail()
             .expect_error_text("a newer state of this cluster");
@@ -119,7 +119,7 @@ fn tiered_store_is_untouched_by_an_old_copy_until_the_copy_adopts_it() {
     eventually("the metric counts three directories", || {
         metric(&drill, "ottla_remote_unexplained_directories") == Ok(3.0)
     });
-    ottla_line(&drill, "store restore-topic new --yes").succeed();
+    ottla_line(&drill, "restore --topic new").succeed();
     // Three segments of `old`, and two of `unwanted` with their manifest.
     ottla_line(&drill, "store prune --dry-run")
         .succeed()
@@ -255,8 +255,14 @@ fn tiered_store_is_replaced_by_an_empty_one_with_the_alter_permission() {
         "store-unusable",
         "To use this location from now on",
     );
-    for command in ["pause", "adopt", "prune", "restore-topic t"] {
-        ottla_line(&broker, &format!("store {command} --yes"))
+    for command in [
+        "store pause --yes",
+        "store adopt --yes",
+        "store prune --yes",
+        "restore --topic t",
+        "restore --list",
+    ] {
+        ottla_line(&broker, command)
             .fail()
             .expect_error_text("the ALTER permission on the cluster");
     }

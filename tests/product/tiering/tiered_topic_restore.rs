@@ -1,4 +1,4 @@
-//! `ottla store restore-topic`.
+//! `ottla restore --topic`.
 
 use std::fs;
 
@@ -60,37 +60,37 @@ fn tiered_topic_is_restored_after_its_deletion_and_outlives_the_delay() {
     broker.set_config("log.retention.ms", "3600000");
     broker.restart().expect("it starts");
 
-    let restore = |line: &str| ottla_at(&topic.at, &format!("store restore-topic {line}"));
+    let restore = |line: &str| ottla_at(&topic.at, &format!("restore --topic {line}"));
     eventually("the store is in use", || {
         restore("t --dry-run").run().code == Some(0)
     });
     let before = store.files("");
     for (line, reason) in [
-        ("other --yes", "Besides the existing topics, it has"),
-        ("t --as a/b --yes", "a/b"),
-        ("t --yes -c cleanup.policy=compact", "compacted"),
+        ("other", "Besides the existing topics, it has"),
+        ("t -c cleanup.policy=compact", "compacted"),
         (
-            "t --yes -c remote.storage.enable=false",
+            "t -c remote.storage.enable=false",
             "tiered only if its source was",
         ),
     ] {
         restore(line).fail().expect_error_text(reason);
     }
+    assert_eq!(restore("t --as a/b").run().code, Some(2));
     assert_eq!(store.files(""), before);
-    restore("t --yes")
+    restore("t")
         .succeed()
         .expect_text("302")
         .expect_text("retention.ms=-1");
-    restore("t --yes")
+    restore("t")
         .succeed()
         .expect_error_text("already been restored");
-    restore("t --as c --yes")
+    restore("t --as c")
         .fail()
         .expect_error_text("select one with --id");
-    restore("c --as t --yes")
+    restore("c --as t")
         .fail()
         .expect_error_text("already exists");
-    restore("c --yes").succeed();
+    restore("c").succeed();
     let restored = TestTopic::existing(&topic.at, "t");
     restored.produce(1_000..1_150);
 
@@ -119,12 +119,12 @@ fn tiered_topic_is_restored_after_its_only_disk_is_lost() {
     cluster.empty_disk(2).expect("it is emptied");
     cluster.brokers()[2].start_again().expect("it starts");
 
-    let restore = |line: &str| ottla_at(&at, &format!("store restore-topic {line}"));
+    let restore = |line: &str| ottla_at(&at, &format!("restore --topic {line}"));
     eventually("the store is in use", || {
         restore("t --as u --dry-run").run().code == Some(0)
     });
-    restore("t --yes").fail().expect_error_text("use --as");
-    restore("t --as u --yes").succeed();
+    restore("t").fail().expect_error_text("use --as");
+    restore("t --as u").succeed();
     wait_for_in_sync(&at, "u", 1);
     TestTopic::existing(&at, "u").expect(0..1_000);
 
@@ -144,9 +144,9 @@ fn tiered_topic_is_restored_after_its_only_disk_is_lost() {
     store.expect_exactly(1, 10);
 
     fs::remove_file(store.files(".segment").pop_first().expect("a segment")).expect("it is there");
-    restore("u --as v --yes")
+    restore("u --as v")
         .fail()
         .expect_error_text("use --accept-loss");
-    restore("u --as v --yes --accept-loss").succeed();
+    restore("u --as v --accept-loss").succeed();
     TestTopic::existing(&at, "v").expect(100..1_000);
 }

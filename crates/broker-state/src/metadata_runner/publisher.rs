@@ -153,6 +153,10 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
                 group == METADATA_GROUP_ID || groups.contains(&group)
             });
         }
+        let continuing = next.continuing().filter_map(|(.., partition)| {
+            Some((partition.group_id, **partition.continuation.as_ref()?))
+        });
+        self.peers.set_continuations(continuing.collect());
         let forced = next.moving().filter_map(|(.., partition)| {
             Some((partition.group_id, **partition.forced_leader.as_ref()?))
         });

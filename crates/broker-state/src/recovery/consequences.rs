@@ -31,15 +31,14 @@ impl Recovery {
         let cluster_id = &self.parts.peers.identity().cluster_id.to_string();
         let at_risk = elections
             .iter_mut()
-            .filter(|it| it.is_tiered && !it.is_lossless());
+            .filter(|it| it.topic.is_tiered() && !it.is_lossless());
         let checks = at_risk.map(|election| async move {
             let (Some(chosen), Some(end)) = (&election.chosen, election.plan.lossy_end()) else {
                 return;
             };
             let stored = tiering.own_stored_end(cluster_id, chosen.topic_id, chosen.partition);
-            if let Some(reason) = reason_to_stay_offline(end, stored.await) {
-                election.plan.action = PlannedAction::StayOffline { reason };
-                election.chosen = None;
+            if let Some(reason) = reason_to_stay_offline(&election.plan.topic, end, stored.await) {
+                election.stay_offline(reason);
             }
         });
         let checks = stream::iter(Vec::from_iter(checks)).buffer_unordered(STORE_READS_AT_ONCE);
@@ -95,13 +94,21 @@ pub(super) fn lossy_ends<'a>(plans: impl IntoIterator<Item = &'a PartitionPlan>)
     ends
 }
 
+pub(super) fn restore_advice(topic: &str) -> String {
+    format!("restore the topic with `ottla restore --topic {topic} --as NAME`")
+}
+
 /// `stored_end` is `None` if the store has no records of this cluster's partition.
-fn reason_to_stay_offline(end: Offset, stored_end: io::Result<Option<Offset>>) -> Option<String> {
+fn reason_to_stay_offline(
+    topic: &str,
+    end: Offset,
+    stored_end: io::Result<Option<Offset>>,
+) -> Option<String> {
     match stored_end {
         Ok(stored_end) => stored_end.filter(|it| *it > end).map(|stored_end| {
             format!(
                 "the object store ends at offset {stored_end}, but the surviving replica ends at offset {end}; \
-                 restore the topic with `ottla store restore-topic`"
+                 {}", restore_advice(topic)
             )
         }),
         Err(error) => Some(format!(
@@ -142,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_partition_continues_only_if_the_store_is_known_not_to_be_ahead() {
-        let reason = |stored| reason_to_stay_offline(Offset(100), stored);
+        let reason = |stored| reason_to_stay_offline("t", Offset(100), stored);
         assert_eq!(reason(Ok(None)), None);
         assert_eq!(reason(Ok(Some(Offset(100)))), None);
         let ahead = reason(Ok(Some(Offset(101)))).unwrap();

@@ -13,12 +13,13 @@ use ottla_metadata::operations::{
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::extensions::recovery::{ForcedLeader, PartitionPlan, PlannedAction};
 use ottla_protocol::{ErrorCode, NodeId};
+use ottla_replication::ReplicaSummary;
 use ottla_storage::PartitionIdentity;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::choice::{Survivor, Survivors};
-use super::consequences::lossy_ends;
+use super::consequences::{lossy_ends, restore_advice};
 use super::service::{DescribedLog, LogName};
 use super::{LOGGER, Recovery, SurvivorRequest};
 
@@ -37,7 +38,9 @@ pub struct UncleanElection {
     pub group_id: u64,
     /// Whether a broker could not describe its replica, which it may be opening.
     pub(super) is_incomplete: bool,
-    pub(super) is_tiered: bool,
+    pub(super) topic: Arc<TopicImage>,
+    /// The log of the chosen replica.
+    pub(super) log: ReplicaSummary,
     /// `None` if the partition stays offline.
     pub(super) chosen: Option<ChosenLeader>,
 }
@@ -83,6 +86,10 @@ impl Recovery {
                 elections.extend(surveyed.filter_map(|(it, logs)| cluster.decide(it, logs)));
             }
             self.protect_stored_records(&mut elections).await;
+            self.continue_from_backups(image, &mut elections).await;
+            for election in elections.iter_mut().filter(|it| it.would_lose_origin()) {
+                election.stay_offline("no replica of this clone or restored topic survives; delete the topic and create it again".to_owned());
+            }
             elections
         })
     }
@@ -208,6 +215,19 @@ impl UncleanElection {
         )
     }
 
+    pub(super) fn stay_offline(&mut self, reason: String) {
+        self.plan.action = PlannedAction::StayOffline { reason };
+        self.plan.backup = None;
+        self.chosen = None;
+    }
+
+    /// Whether an empty log would reuse the offsets of the records with which the topic began.
+    fn would_lose_origin(&self) -> bool {
+        matches!(self.plan.action, PlannedAction::StartEmpty { .. })
+            && self.topic.origin.is_some()
+            && self.plan.loaded_backup().is_none()
+    }
+
     fn affects_groups(&self) -> bool {
         self.plan.lossy_end().is_some() && !is_internal(&self.plan.topic)
     }
@@ -226,6 +246,7 @@ impl UncleanElection {
             } => (broker, end_offset.0),
             PlannedAction::StartEmpty { broker } => (broker, 0),
         };
+        let end_offset = self.plan.lossy_end().map_or(end_offset, |it| it.0);
         let missing = || Err(ineligible("the controller did not decide".to_owned()));
         decided.next().unwrap_or_else(missing)?;
         tracing::warn!(
@@ -267,15 +288,22 @@ impl ClusterState<'_> {
                 topic: topic.name.to_string(),
                 partition: *number,
                 action,
+                backup: None,
             },
             group_id: partition.group_id,
             is_incomplete: survivors.is_err(),
-            is_tiered: topic.is_tiered(),
+            topic: Arc::clone(topic),
+            log: survivors
+                .iter()
+                .find_map(Survivors::best)
+                .map(|it| it.log.clone())
+                .unwrap_or_default(),
             chosen: leader.map(|leader| ChosenLeader {
                 topic_id: topic.id,
                 partition: *number,
                 leader,
                 surveyed,
+                continuation: partition.continuation.as_deref().copied(),
             }),
         })
     }
@@ -317,17 +345,12 @@ impl ClusterState<'_> {
                 survivors.force(best.member, Some(best)),
             ));
         }
-        // An empty log would reuse the offsets of the stored records, or wait for the records of its origin.
+        // An empty log would reuse the offsets of the stored records.
         if topic.is_tiered() {
-            return Err(
-                "no replica survives; restore the topic with `ottla store restore-topic`"
-                    .to_owned(),
-            );
-        } else if topic.origin.is_some() {
-            return Err(
-                "no replica of this clone survives; delete the topic and create it again"
-                    .to_owned(),
-            );
+            return Err(format!(
+                "no replica survives; {}",
+                restore_advice(&topic.name)
+            ));
         }
         let broker = best
             .map(|it| it.member)

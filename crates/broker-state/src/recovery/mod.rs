@@ -7,10 +7,12 @@
 //! - [`choice`] decides whether the surviving replicas can elect a leader, and otherwise chooses one. It is pure.
 //! - [`elections`] surveys the replicas of leaderless partitions, and carries out unclean elections.
 //! - [`consequences`] compares the planned ends with the object store and with the offsets of consumer groups.
+//! - [`backups`] lets a partition continue from its backup.
 //! - [`readers`] lowers the offsets of groups before a partition continues without its last records.
 //! - [`majority`] implements `ottla recover majority`.
 //! - [`monitor`] acts on what handshakes reveal, and reports it.
 
+mod backups;
 mod choice;
 mod consequences;
 mod copy;

@@ -169,7 +169,12 @@ impl Recovery {
             } else {
                 Vec::new()
             };
-            let elections = self.plan_elections(&image, &[], wanted).await;
+            // Without a controller, nobody fences the brokers that are down.
+            let peers = &self.parts.peers;
+            let others = image.brokers().map(|it| it.id).filter(|it| *it != self.me);
+            let lacks_controller = peers.leader(METADATA_GROUP_ID).is_none();
+            let lost = Vec::from_iter(others.filter(|it| lacks_controller && !peers.is_alive(*it)));
+            let elections = self.plan_elections(&image, &lost, wanted).await;
             RecoveryReport {
                 saved_logs,
                 lacks_seeds: self.parts.discovery.lacks_seeds(),

@@ -13,6 +13,7 @@ use ottla_group_coordinator::machine::{GroupInput, GroupReply};
 use ottla_group_coordinator::operations::{ListGroups, LowerOffsets, PartitionEnds};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
+use ottla_protocol::Offset;
 use ottla_share::state::{ShareStateInput, ShareStateReply};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -28,7 +29,7 @@ const COORDINATORS_AT_ONCE: usize = 16;
 
 impl Recovery {
     /// Changes nothing unless every coordinator responds. An error says what to do.
-    pub(super) async fn lower_offsets(&self, ends: &PartitionEnds) -> Result<(), String> {
+    pub(crate) async fn lower_offsets(&self, ends: &PartitionEnds) -> Result<(), String> {
         let image = self.parts.metadata_cache.current();
         let mut coordinators = Vec::new();
         for name in [CONSUMER_OFFSETS, SHARE_GROUP_STATE] {
@@ -72,7 +73,7 @@ impl Recovery {
             };
             if Instant::now() >= deadline {
                 return Err(format!(
-                    "no leader was elected, because the offsets of the groups in {topic}-{} must be lowered first, \
+                    "the partition was not recovered, because the offsets of the groups in {topic}-{} must be lowered first, \
                      but {reason}",
                     id.1
                 ));
@@ -94,7 +95,7 @@ pub(super) async fn lower_here(
     let mut by_id = BTreeMap::new();
     for (name, of_topic) in &ends {
         for (&number, &end) in of_topic {
-            by_id.insert(leaderless(&broker, &image, name, number)?, end);
+            by_id.insert(waiting(&broker, &image, name, number, end)?, end);
         }
     }
     if let Ok(shard) = broker.share.coordinators.shard(id) {
@@ -126,15 +127,17 @@ pub(super) async fn lower_here(
 }
 
 /// Keeps a late request from rewinding the groups of a partition that has continued in the meantime.
-fn leaderless(
+fn waiting(
     broker: &BrokerContext,
     image: &MetadataImage,
     name: &str,
     number: i32,
+    end: Offset,
 ) -> Result<PartitionId, String> {
     let found = image.topic(name).and_then(|topic| {
         let leader = broker.peers.leader(topic.partition(number)?.group_id);
-        leader.is_none().then_some((topic.id, number))
+        let is_loading = topic.restored_end(number) > Some(end);
+        (leader.is_none() || is_loading).then_some((topic.id, number))
     });
     found.ok_or_else(|| format!("{name}-{number} has changed in the meantime; check it again"))
 }

@@ -1,4 +1,4 @@
-//! Carries out the requests of `ottla store`. The command line shows the plan and drives the steps, and each step checks
+//! Carries out the requests of `ottla store` and `ottla restore`. The command line shows the plan and drives the steps, and each step checks
 //! again what it depends on.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,9 +22,11 @@ use ottla_tiering::prune::{PruneCandidates, delete_unused_definition};
 use ottla_tiering::{adoption, owner};
 use serde::Serialize;
 
+use super::abandoned_restore::abandon_restore;
 use super::backups::request_round;
 use super::ownership::{FoundOwner, alter, latest_image, object_use, write_proof};
 use super::proof::OwnerVerdict;
+use super::restorable::list_restorable;
 use super::service::{TieredStorage, WriteInProgress};
 use super::stored_topic::uses_store;
 use super::topic_definition::{DEFINITIONS_AT_ONCE, TopicDefinition};
@@ -156,6 +158,12 @@ impl<'a> StoreCommands<'a> {
             StoreCommand::Prune {
                 directory, dry_run, ..
             } => json(self.prune(directory, dry_run).await?),
+            StoreCommand::ListTopics => {
+                json(list_restorable(store, &*latest_image(self.broker).await?).await?)
+            }
+            StoreCommand::AbandonRestore { directory, at } => {
+                json(abandon_restore(self, directory, &self.led(directory).await?, at).await?)
+            }
             StoreCommand::RestoreTopic(request) => {
                 json(topic_restore::restore(self, peer, request).await?)
             }
@@ -337,10 +345,7 @@ impl<'a> StoreCommands<'a> {
         let candidates = directory.prune_candidates(store).await?;
         let image = latest_image(self.broker).await?;
         let pruned = match use_of(&image, id) {
-            _ if image
-                .backup_restores()
-                .any(|(_, source)| source == id.topic_id) =>
-            {
+            _ if image.loads_backup_of(id.topic_id) => {
                 return Ok(PrunedDirectory::default());
             }
             DirectoryUse::Deleted => return Ok(PrunedDirectory::default()),

@@ -9,9 +9,11 @@
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
 //! - `commands` carries out `ottla store`. `topic_restore` brings back one `source_topic`, from its `topic_definition` or as it
 //!   was in a `restored_round`.
-//! - `stored_cluster` reads a store for `ottla restore URL`.
+//! - `stored_cluster` reads a store for `ottla restore URL`, and `restorable` lists its topics.
+//! - `abandoned_restore` opens a partition whose backup has lost an object.
 //! - `foundations` creates the logs that do not begin empty.
 
+mod abandoned_restore;
 mod access;
 mod backups;
 mod checkpoint;
@@ -20,6 +22,7 @@ mod dependents;
 mod foundations;
 mod ownership;
 mod proof;
+mod restorable;
 mod restore;
 mod restored_configs;
 mod restored_round;
@@ -39,6 +42,7 @@ pub use checkpoint::read_metadata;
 pub use commands::run_command;
 pub use foundations::Foundations;
 pub use ownership::check_at_start;
+pub use restorable::list_restorable;
 pub use restore::restore;
 pub use service::{ByTime, TieredStorage};
 pub use stored_cluster::{ReadableTopic, StoredCluster};

@@ -134,8 +134,15 @@ impl TieredStorage {
         timeout(STORE_TIMEOUT, reading).await?
     }
 
+    /// Whether the store's owner has this ID. Its backups are then those of this cluster, or of a newer state of it.
+    pub(crate) async fn is_owned_by(&self, cluster_id: &str) -> io::Result<bool> {
+        let reading = self.run(|store| async move { owner::read(&store).await });
+        let owner = timeout(STORE_TIMEOUT, reading).await??;
+        Ok(owner.is_some_and(|it| it.cluster_id == cluster_id))
+    }
+
     /// Runs calls of the store on its own thread: a connection stays on the one that has opened it.
-    pub(super) async fn run<T: Send + 'static, F>(
+    pub(crate) async fn run<T: Send + 'static, F>(
         &self,
         calls: impl FnOnce(Store) -> F,
     ) -> io::Result<T>

@@ -143,7 +143,10 @@ impl BrokerContext {
     /// By name, the partitions that this broker leads and that are still being restored from a backup.
     fn unfinished_restores(&self) -> BTreeMap<String, RestoreProgress> {
         let image = self.metadata_cache.current();
-        let all = image.backup_restores().flat_map(|(topic, _)| {
+        let restored = image.backup_restores().map(|(topic, _)| topic);
+        let topics = restored.chain(image.continuing().map(|(topic, ..)| topic));
+        let topics = BTreeMap::from_iter(topics.map(|it| (it.id, it)));
+        let all = topics.into_values().flat_map(|topic| {
             let partitions = self.restore_progress(topic).into_iter();
             partitions.map(|(number, progress)| (format!("{}-{number}", topic.name), progress))
         });
@@ -152,8 +155,8 @@ impl BrokerContext {
 
     /// The partitions of a restored topic that this broker leads.
     pub(super) fn restore_progress(&self, topic: &TopicImage) -> Vec<(i32, RestoreProgress)> {
-        let ends = topic.origin.iter().flat_map(|it| &it.end_offsets);
-        let led = (0..).zip(ends).filter_map(|(number, end)| {
+        let led = (0..).take(topic.partitions.len()).filter_map(|number| {
+            let end = topic.restored_end(number).unwrap_or_default();
             let partition = self
                 .partitions
                 .find_hosted(topic.id, number)
@@ -162,9 +165,9 @@ impl BrokerContext {
             let (marks, is_half) = (partition.watermarks(), partition.is_half_restored());
             let (done, all) = (
                 marks.high_watermark - marks.log_start_offset,
-                *end - marks.log_start_offset,
+                end - marks.log_start_offset,
             );
-            let share = if *end == UNKNOWN_END {
+            let share = if end == UNKNOWN_END {
                 0
             } else {
                 i128::from(done) * 100 / i128::from(all.max(1))

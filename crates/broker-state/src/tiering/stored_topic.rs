@@ -312,7 +312,7 @@ impl<'a> StoredTopic<'a> {
                 tracing::warn!(
                     target: LOGGER, %topic,
                     "The topic's backup was not restored, because it is incomplete or had been switched off; until it \
-                     is deleted, `ottla store restore-topic` can restore it under another name"
+                     is deleted, `ottla restore --topic TOPIC --as NAME` can restore it"
                 );
             }
             return;
@@ -324,14 +324,14 @@ impl<'a> StoredTopic<'a> {
                 tracing::error!(
                     target: LOGGER, %topic, partition, damage,
                     "The partition serves no clients, because its backup is incomplete; copy a missing .segment object back \
-                     into the store, or restore what is left with `ottla store restore-topic TOPIC --accept-loss --as NAME`"
+                     into the store, or continue with what is left, as `ottla recover` shows"
                 );
             } else if matches!(found, PartitionBackup::Unused) && !config.remote_storage_enable {
                 tracing::warn!(target: LOGGER, %topic, partition, "The partition was restored empty, because it had no backup yet");
             } else if !restored.kept.is_empty() {
                 tracing::warn!(
                     target: LOGGER, %topic, partition,
-                    "An earlier backup of the partition has other records; `ottla store restore-topic --kept` restores it"
+                    "An earlier backup of the partition has other records; `ottla restore --topic TOPIC --kept --as NAME` restores it"
                 );
             }
         }

@@ -145,9 +145,7 @@ impl TopicCatalog for StoreTasks {
     fn is_restore_source(&self, topic_id: Uuid) -> StoreResult<'_, bool> {
         Box::pin(async move {
             let image = ownership::latest_image(&self.broker).await?;
-            Ok(image
-                .backup_restores()
-                .any(|(_, source)| source.0 == topic_id))
+            Ok(image.loads_backup_of(TopicId(topic_id)))
         })
     }
 

@@ -8,11 +8,14 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::config::{JOB_PRINCIPAL, backup_source, forwarding_targets, is_true};
-use ottla_metadata::image::{Configs, MetadataImage, TopicOrigin};
-use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec};
+use ottla_metadata::image::{
+    Configs, MetadataImage, PartitionRegistration, TopicImage, TopicOrigin,
+};
+use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec, check_moved_keys};
 use ottla_network::server::ClientPeer;
 use ottla_protocol::extensions::store_command::{
     RestoreTopic, RestoredPartition, RestoredTopic, SourceState,
@@ -42,9 +45,18 @@ pub(super) async fn restore(
     // Without the last round, an earlier one has the positions.
     let backups =
         StoredBackups::list(store, SavedRound::read(store).await.unwrap_or_default()).await?;
+    let existing = image.topic(&request.name);
     let (mut source, selected) = choose_source(commands, &image, &backups, &request).await?;
-    let was_restored_before = restored_from(&image, &request.name) == Some(source.id);
-    if image.topic(&request.name).is_some() && !was_restored_before {
+    let was_restored_before = is_repeated(
+        commands,
+        &image,
+        &backups,
+        &source,
+        &request,
+        selected.as_ref(),
+    )
+    .await?;
+    if existing.is_some() && !was_restored_before {
         return Err(io::Error::other(format!(
             "topic {} already exists: use --as to restore the topic under another name",
             request.name
@@ -75,7 +87,7 @@ pub(super) async fn restore(
             .map(|it| positions(&it.offsets, source.id, &source.definition.name, &offsets))
             .unwrap_or_default()
     };
-    if let Some(topic) = image.topic(&request.name) {
+    if let Some(topic) = existing {
         let ends = topic.origin.iter().flat_map(|it| &it.end_offsets);
         let offsets = Vec::from_iter(ends.map(|end| Offset::ZERO..*end));
         if backup_source(&topic.configs).is_some() {
@@ -112,6 +124,38 @@ pub(super) async fn restore(
     Ok(result)
 }
 
+/// Whether an earlier run of this request has created the topic with the new name.
+async fn is_repeated(
+    commands: StoreCommands<'_>,
+    image: &MetadataImage,
+    backups: &StoredBackups,
+    source: &SourceTopic,
+    request: &RestoreTopic,
+    round: Option<&SavedRound>,
+) -> io::Result<bool> {
+    let topic = image.topic(&request.name).filter(|it| it.id != source.id);
+    let Some(origin) = topic
+        .and_then(|it| it.origin.as_ref())
+        .filter(|it| it.is_restored)
+    else {
+        return Ok(false);
+    };
+    let wants_newest = round.is_none() && !request.uses_kept && request.kept.is_empty();
+    match restored_from(image, &request.name) {
+        Some(known) if known != source.id => return Ok(false),
+        Some(_) if wants_newest => return Ok(true),
+        // Once a backup is loaded, only a topic that has its source's name can be traced back to it.
+        None if request.name != source.definition.name => return Ok(false),
+        Some(_) | None => {}
+    }
+    let found = read_source(commands, image, backups, source, request, round).await?;
+    Ok(found
+        .partitions
+        .iter()
+        .map(|it| &it.end)
+        .eq(&origin.end_offsets))
+}
+
 /// The source of the topic with this name, if it shares that source's segments or is still loading its backup.
 fn restored_from(image: &MetadataImage, name: &str) -> Option<TopicId> {
     let topic = image.topic(name)?;
@@ -135,7 +179,17 @@ async fn choose_source(
     backups: &StoredBackups,
     request: &RestoreTopic,
 ) -> io::Result<(SourceTopic, Option<SavedRound>)> {
-    let stored = find_sources(commands, image, backups).await?;
+    let mut stored = find_sources(commands, image, backups).await?;
+    // A request that is repeated does not mean the topic that it has created.
+    if let Some(own) = image
+        .topic(&request.name)
+        .filter(|_| request.id.is_none() && request.time_ms.is_none())
+        && stored
+            .iter()
+            .any(|it| it.id != own.id && it.definition.name == request.topic)
+    {
+        stored.retain(|it| it.id != own.id);
+    }
     let choose = |request: &RestoreTopic| {
         select(&stored, request, restored_from(image, &request.name))
             .cloned()
@@ -336,7 +390,15 @@ fn configs_for(
     if forwarding_targets(&configs).next().is_none() {
         configs.remove(JOB_PRINCIPAL);
     }
+    let saved = TopicImage {
+        id: source.id,
+        name: source.definition.name.as_str().into(),
+        partitions: vec![PartitionRegistration::new(Vec::new(), Vec::new(), 0); partitions.len()],
+        configs: Arc::new(configs.clone()),
+        origin: None,
+    };
     configs.extend(request.configs.iter().cloned());
+    check_moved_keys(&saved, &configs).map_err(io::Error::other)?;
     let client = JobClient {
         broker: commands.broker,
         peer,

@@ -37,6 +37,15 @@ impl Admin<'_> {
         Ok(self.client.retry(attempt).await?.map(|it| it.elections))
     }
 
+    /// The same, as one broker sees it. It also responds while there is no controller.
+    pub async fn plan_unclean_elections_on(
+        &self,
+        node: NodeId,
+    ) -> Result<Option<Vec<PartitionPlan>>, ClientError> {
+        let build = |_| self.recovery_request(PLAN_ELECTIONS);
+        Ok(read_report(&self.client.send_to_node(node, build).await?)?.map(|it| it.elections))
+    }
+
     fn recovery_request(&self, field: &'static [u8]) -> ListPartitionReassignmentsRequest {
         ListPartitionReassignmentsRequest::default()
             .with_timeout_ms(self.broker_timeout_ms())

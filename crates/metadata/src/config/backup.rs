@@ -1,7 +1,7 @@
 //! The topic configs of backups in the object store.
 
-use ottla_protocol::TopicId;
 use ottla_protocol::extensions::store_report::BACKUP;
+use ottla_protocol::{Offset, TopicId};
 
 use super::{
     ConfigType, ConfigValidator, ConfigVisibility, Governs, Synonym, TopicConfigDefaults,
@@ -43,6 +43,18 @@ pub(super) const SOURCE: TopicConfigKey = TopicConfigKey {
 /// `None` unless the topic is being restored from a backup.
 pub fn backup_source(configs: &Configs) -> Option<TopicId> {
     configs.get(BACKUP_SOURCE)?.parse().ok()
+}
+
+impl TopicImage {
+    /// The offset up to which a partition is loaded from a backup, until the controller has ended that restore.
+    pub fn restored_end(&self, number: i32) -> Option<Offset> {
+        match &self.partition(number)?.continuation {
+            Some(continuation) => Some(continuation.end_offset),
+            None => backup_source(&self.configs)
+                .and(self.origin.as_ref())?
+                .end_offset(number),
+        }
+    }
 }
 
 impl TopicConfigDefaults {

@@ -194,6 +194,11 @@ impl MetadataImage {
         } else {
             self.changing_replicas.remove(&id)
         };
+        if partition.continuation.is_some() {
+            self.continuing.insert(id)
+        } else {
+            self.continuing.remove(&id)
+        };
         let partitions = &mut Arc::make_mut(topic).partitions;
         match partitions.get_mut(number) {
             Some(known) => *known = partition,
@@ -275,6 +280,9 @@ impl MetadataImage {
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {
                 self.changing_replicas.remove(&(topic.id, number));
+            }
+            if partition.continuation.is_some() {
+                self.continuing.remove(&(topic.id, number));
             }
         }
         self.partition_count -= topic.partitions.len();

@@ -60,6 +60,8 @@ pub struct MetadataImage {
     /// Partitions whose replicas differ from their target: a reassignment is in progress, or a
     /// replica is being rebuilt.
     pub(super) changing_replicas: OrdSet<(TopicId, i32)>,
+    /// The partitions that continue from their backups.
+    pub(super) continuing: OrdSet<(TopicId, i32)>,
     /// The topics with a job, expected offsets or a key index.
     pub(super) job_topics: OrdSet<TopicId>,
     /// The topics that are or were mirrors.
@@ -159,6 +161,7 @@ impl Default for MetadataImage {
             restoring_topics: OrdSet::new(),
             growing_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
+            continuing: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
             next_producer_id: 0,
             cluster_secret: None,
@@ -371,6 +374,22 @@ impl MetadataImage {
             .iter()
             .filter_map(|id| self.topics.get(id));
         topics.filter_map(|it| Some((it, crate::config::backup_source(&it.configs)?)))
+    }
+
+    /// The partitions that continue from their backups after a recovery.
+    pub fn continuing(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<TopicImage>, i32, &PartitionRegistration)> {
+        self.continuing.iter().filter_map(|(id, number)| {
+            let topic = self.topics.get(id)?;
+            Some((topic, *number, topic.partition(*number)?))
+        })
+    }
+
+    /// Whether a partition may still read the backup of this topic, so that none of its objects may be deleted.
+    pub fn loads_backup_of(&self, id: TopicId) -> bool {
+        let mut own = self.continuing.range((id, 0)..=(id, i32::MAX));
+        own.next().is_some() || self.backup_restores().any(|(_, source)| source == id)
     }
 
     /// The topics with a job, expected offsets or a key index.

@@ -56,6 +56,7 @@ impl MetadataImage {
             collisions: _,
             partition_count: _,
             changing_replicas: _,
+            continuing: _,
             job_topics: _,
             linked_topics: _,
             restoring_topics: _,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::links::SET_ASIDE;
-use ottla_protocol::extensions::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -74,6 +74,8 @@ pub struct PartitionRegistration {
     pub witnesses: Vec<Witness>,
     /// Set from an unclean election until all members have caught up with its leader.
     pub forced_leader: Option<Arc<ForcedLeader>>,
+    /// Set from a recovery until the leader has loaded the backup, and has written a manifest of its own.
+    pub continuation: Option<Arc<BackupContinuation>>,
 }
 
 /// A voter of a partition's Raft group that has no records.
@@ -149,6 +151,7 @@ impl PartitionRegistration {
             last_move: None,
             witnesses: Vec::new(),
             forced_leader: None,
+            continuation: None,
         }
     }
 

@@ -232,7 +232,10 @@ fn config_record(topic: &TopicImage, name: &str, value: Option<String>) -> Metad
 
 /// Rejects the configs that need all records of a key in one partition, for a topic whose keys have moved, or for its clone. A
 /// restore and a link only bring back what the topic has had.
-pub(super) fn check_moved_keys(topic: &TopicImage, next: &Configs) -> Result<(), MetadataError> {
+///
+/// # Errors
+/// `INVALID_CONFIG`, with what to do instead.
+pub fn check_moved_keys(topic: &TopicImage, next: &Configs) -> Result<(), MetadataError> {
     let (name, current) = (&topic.name, &topic.configs);
     let is_mirror = MirrorConfig::of(next).is_some_and(|it| it.is_mirror);
     let harm = if is_mirror || current.contains_key(RESTORING) {

@@ -51,7 +51,7 @@ pub use create_topics::{
 };
 pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDelegationToken};
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
-pub use doubling::{AlterGrowth, GrowthStep};
+pub use doubling::{AlterGrowth, GrowthStep, check_moved_keys};
 pub use error::MetadataError;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
 pub use links::LINKED_PRODUCER_IDS_MIN;

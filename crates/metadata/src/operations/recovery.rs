@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::jobs::forwarding_group;
-use ottla_protocol::extensions::recovery::ForcedLeader;
+use ottla_protocol::extensions::links;
+use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -15,10 +16,10 @@ use super::replicas::record;
 use super::tiering::pause_record;
 use super::witnesses::has_place_for;
 use crate::config::forwarding_targets;
-use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
+use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration, ResourceType};
 use crate::placement::directory_for;
 use crate::record::{
-    BrokerRegistrationChangeRecord, ClusterRecord, MetadataRecord, ProducerIdsRecord,
+    BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, MetadataRecord, ProducerIdsRecord,
     RecoveryRecord, SchemaContextRecord,
 };
 use crate::registry::DEFAULT_CONTEXT;
@@ -51,6 +52,9 @@ pub struct ChosenLeader {
     pub leader: ForcedLeader,
     /// The replicas whose logs were compared, each with its log directory.
     pub surveyed: Vec<(NodeId, Uuid)>,
+    /// Replaces that of an earlier recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continuation: Option<BackupContinuation>,
 }
 
 impl RevokeDirectories {
@@ -157,6 +161,7 @@ impl ChosenLeader {
         next.adding.retain(|it| *it != node);
         next.possibly_empty.retain(|it| *it != node);
         next.forced_leader = Some(Arc::new(self.leader));
+        next.continuation = self.continuation.map(Arc::new);
         Ok(next)
     }
 }
@@ -190,7 +195,7 @@ fn place_empty_replica(partition: &mut PartitionRegistration, broker: &BrokerReg
 }
 
 /// Gives a copy of a cluster its own ID. All brokers are fenced until their copies register, so that no client is sent
-/// to an original. All jobs are paused, because they would call the original's endpoints and write to its tables.
+/// to an original. All jobs and links are paused, because they would use the original's endpoints, tables and sources.
 pub(super) fn records_of_copy(
     image: &MetadataImage,
     cluster_id: String,
@@ -212,10 +217,19 @@ pub(super) fn records_of_copy(
         .defined_jobs()
         .map(|(group, _)| group.to_owned())
         .chain(waiting.map(|it| forwarding_group(&it.name)));
+    let links = image.link_configs().map(|(name, _)| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Link.code(),
+            resource_name: name.to_owned(),
+            name: links::PAUSED.to_owned(),
+            value: Some(true.to_string()),
+        })
+    });
     [copied, renamed]
         .into_iter()
         .chain(fenced)
         .chain(jobs.map(pause_record))
+        .chain(links)
         .collect()
 }
 

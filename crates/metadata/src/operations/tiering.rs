@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use ottla_protocol::extensions::jobs::{FORWARD_TO, PAUSED, forwarding_group};
+use ottla_protocol::extensions::recovery::BackupContinuation;
 use ottla_protocol::{BrokerEpoch, ErrorCode, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::clones::GENERATIONS_MAX;
 use super::partition_plan::too_large;
+use super::replicas::record;
 use super::topic_plan::TopicPlan;
 use super::{CreationDefaults, MetadataError, TopicSpec};
 use crate::config::{BACKUP_SOURCE, InvalidConfig, TopicConfig};
-use crate::image::{MetadataImage, ResourceType, TopicImage, TopicOrigin};
+use crate::image::{MetadataImage, PartitionRegistration, ResourceType, TopicImage, TopicOrigin};
 use crate::record::{
     ConfigRecord, MetadataRecord, StoreBackupsRecord, StoreOwnershipRecord, StoreProof, StoreState,
     StoreStateRecord, TopicOriginRecord, decode,
@@ -50,6 +52,13 @@ pub enum AlterStore {
     BeginBackups,
     /// All partitions of the topic have been restored from a backup.
     FinishRestore(TopicId),
+    /// Begins or ends the continuation of a partition from its backup, unless that is no longer `previous`.
+    SetContinuation {
+        topic_id: TopicId,
+        partition: i32,
+        previous: Option<BackupContinuation>,
+        next: Option<BackupContinuation>,
+    },
 }
 
 fn invalid(text: impl Into<String>) -> MetadataError {
@@ -137,6 +146,23 @@ impl AlterStore {
             AlterStore::FinishRestore(id) => {
                 let restored = image.backup_restores().filter(|it| it.0.id == id);
                 Vec::from_iter(restored.map(|it| source_record(&it.0.name, None)))
+            }
+            AlterStore::SetContinuation {
+                topic_id,
+                partition,
+                previous,
+                next,
+            } => {
+                let present = image.partition(topic_id, partition);
+                let present = present.filter(|it| it.continuation.as_deref() == previous.as_ref());
+                let present = present.ok_or_else(|| {
+                    invalid("the partition has changed in the meantime: check it again")
+                })?;
+                let changed = PartitionRegistration {
+                    continuation: next.map(Arc::new),
+                    ..present.clone()
+                };
+                vec![record(topic_id, partition, changed)]
             }
         };
         if fits(&records) {

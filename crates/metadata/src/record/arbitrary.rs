@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::extensions::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::generation::Generation;
 use ottla_protocol::types::{NodeId, TopicId};
 use ottla_protocol::{BrokerEpoch, LeaderEpoch};
@@ -409,6 +409,12 @@ fn state() -> impl Strategy<Value = PartitionRegistration> {
                 last_move: placement.1,
                 witnesses: placement.2,
                 forced_leader: forced_leader(group_id),
+                continuation: group_id.is_multiple_of(3).then(|| {
+                    Arc::new(BackupContinuation {
+                        manifest: !group_id,
+                        end_offset: ottla_protocol::Offset((group_id >> 1).cast_signed()),
+                    })
+                }),
                 ..created
             }
         },

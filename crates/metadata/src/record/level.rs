@@ -4,7 +4,8 @@
 //! nothing writes a record of a level that some registered broker does not read.
 //!
 //! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic configs
-//! `ottla.earlier.partition.counts` and `ottla.grown.at.ms`, and the claims of switchovers. Its brokers also back up tiered topics.
+//! `ottla.earlier.partition.counts` and `ottla.grown.at.ms`, the claims of switchovers, and partitions that continue
+//! from their backups. Its brokers also back up tiered topics.
 //! All other records have level 10 or lower. A stored registration can name a lower level, but its broker can only come back with
 //! a program that reads level 10.
 
@@ -22,3 +23,6 @@ pub(crate) const SWITCHOVER_LEVEL: i16 = 11;
 
 /// An older leader would never confirm a round of backups for a tiered partition.
 pub(crate) const TIERED_BACKUPS_LEVEL: i16 = 11;
+
+/// An older leader would give the offsets of the backup's records to new ones.
+pub const BACKUP_CONTINUATION_LEVEL: i16 = 11;

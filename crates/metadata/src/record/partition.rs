@@ -19,15 +19,16 @@
 //! | the balancer's last move | int64, the time; string, the explanation | 10006 |
 //! | witnesses | array of int32, uuid, and two bools: is new, is being removed | 10007 |
 //! | forced leader | int32, the broker; int32, the term; int32 and uint64, the term (−1: none) and index of its last entry | 10008 |
+//! | continuation from the backup | uint64, the manifest; int64, the end offset | 10009 |
 //!
 //! Leadership and ISR are not part of the metadata log: those fields have the values at the
 //! partition's creation, for Kafka's tools, and are ignored when the record is read.
 
 use std::sync::Arc;
 
-use ottla_protocol::extensions::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
-use ottla_protocol::types::{LeaderEpoch, NodeId, TopicId};
+use ottla_protocol::types::{LeaderEpoch, NodeId, Offset, TopicId};
 use uuid::Uuid;
 
 use super::MetadataDecodeError;
@@ -54,6 +55,7 @@ const PLACED_AUTOMATICALLY_TAG: u32 = 10_005;
 const LAST_MOVE_TAG: u32 = 10_006;
 const WITNESSES_TAG: u32 = 10_007;
 const FORCED_LEADER_TAG: u32 = 10_008;
+const CONTINUATION_TAG: u32 = 10_009;
 const EPOCH_AT_CREATION: i32 = 0;
 
 impl PartitionRecord {
@@ -66,6 +68,7 @@ impl PartitionRecord {
             .map_or(0, |it| it.explanation.len())
             + 22 * state.witnesses.len()
             + state.forced_leader.as_ref().map_or(0, |_| 24)
+            + state.continuation.as_ref().map_or(0, |_| 20)
             + 8 * state.replicas.len()
             + 16 * state.directories.len()
             + 4 * moving
@@ -122,6 +125,13 @@ impl PartitionRecord {
         if let Some(forced) = &state.forced_leader {
             tags.push((FORCED_LEADER_TAG, tag_bytes(|to| write_forced(to, forced))));
         }
+        if let Some(continuation) = &state.continuation {
+            let bytes = tag_bytes(|to| {
+                to.u64(continuation.manifest);
+                to.i64(continuation.end_offset.0);
+            });
+            tags.push((CONTINUATION_TAG, bytes));
+        }
         to.tags(&tags);
     }
 
@@ -138,6 +148,7 @@ impl PartitionRecord {
         let (mut founders, mut emptied) = (Vec::new(), Vec::new());
         let (mut is_placed_automatically, mut last_move, mut witnesses) = (false, None, Vec::new());
         let mut forced_leader = None;
+        let mut continuation = None;
         from.tags(|tag, from| {
             match tag {
                 GROUP_ID_TAG => group_id = Some(from.u64()?),
@@ -155,6 +166,12 @@ impl PartitionRecord {
                 }
                 WITNESSES_TAG => witnesses = from.array(22, read_witness)?,
                 FORCED_LEADER_TAG => forced_leader = Some(Arc::new(read_forced(from)?)),
+                CONTINUATION_TAG => {
+                    continuation = Some(Arc::new(BackupContinuation {
+                        manifest: from.u64()?,
+                        end_offset: Offset(from.i64()?),
+                    }));
+                }
                 _ => {}
             }
             Ok(())
@@ -173,6 +190,7 @@ impl PartitionRecord {
             last_move,
             witnesses,
             forced_leader,
+            continuation,
         };
         if is_initial {
             state.initial_members = state.members().collect();

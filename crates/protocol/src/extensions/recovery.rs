@@ -23,17 +23,48 @@ pub struct ForcedLeader {
     pub last_entry: Option<(LeaderEpoch, u64)>,
 }
 
+/// The decision that a partition serves no clients until its leader has loaded a manifest of its backup up to an offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupContinuation {
+    pub manifest: u64,
+    pub end_offset: Offset,
+}
+
+/// A backup that reaches beyond the surviving replicas of its partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedBackup {
+    #[serde(flatten)]
+    pub continuation: BackupContinuation,
+    /// When the partition had these records.
+    pub time_ms: i64,
+    /// Why the partition cannot continue from it. It then becomes a kept backup.
+    pub obstacle: Option<String>,
+}
+
 /// What a recovery does with a partition that cannot elect a leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionPlan {
     pub topic: String,
     pub partition: i32,
     pub action: PlannedAction,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<PlannedBackup>,
 }
 
 impl PartitionPlan {
     /// The offset at which the partition continues, if records beyond it may be lost.
     pub fn lossy_end(&self) -> Option<Offset> {
+        let loaded = self.loaded_backup().map(|it| it.continuation.end_offset);
+        loaded.or(self.lossy_end_of_replicas())
+    }
+
+    /// The backup that supplies the records beyond the surviving replica.
+    pub fn loaded_backup(&self) -> Option<&PlannedBackup> {
+        self.backup.as_ref().filter(|it| it.obstacle.is_none())
+    }
+
+    /// Like [`lossy_end`](Self::lossy_end), without the backup.
+    pub fn lossy_end_of_replicas(&self) -> Option<Offset> {
         match self.action {
             PlannedAction::Continue {
                 end_offset,
@@ -71,7 +102,7 @@ pub enum PlannedAction {
         /// Whether the surviving voters prove that it has every committed record.
         is_lossless: bool,
     },
-    /// No replica survives, and the partition starts again at offset 0.
+    /// No replica survives, and the partition starts again with an empty log.
     StartEmpty {
         broker: NodeId,
     },

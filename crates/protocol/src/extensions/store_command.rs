@@ -1,4 +1,4 @@
-//! The requests behind `ottla store`, for which Kafka's protocol has no API. A DescribeLogDirs request carries a
+//! The requests behind `ottla store` and `ottla restore`, for which Kafka's protocol has no API. A DescribeLogDirs request carries a
 //! [`StoreCommand`] as JSON in the tagged field [`STORE_COMMAND_TAG`]. The same field of the response has the result as
 //! JSON, or the text of the error if the response has an error code. Kafka ignores the field.
 //!
@@ -43,6 +43,14 @@ pub enum StoreCommand {
     },
     /// Returns a [`RestoredTopic`].
     RestoreTopic(RestoreTopic),
+    /// Returns each [`RestorableTopic`].
+    ListTopics,
+    /// For the leader of a partition whose restore waits for a lost object. Returns an [`AbandonedRestore`]. With `at`, the
+    /// partition continues there, provided that this is still the end of its log.
+    AbandonRestore {
+        directory: DirectoryId,
+        at: Option<Offset>,
+    },
     /// Notes that the kept backup with this number has been restored completely, so that it may be pruned.
     MarkRestored {
         directory: DirectoryId,
@@ -65,6 +73,8 @@ impl StoreCommand {
             | StoreCommand::ListDirectories
             | StoreCommand::CheckSegments { .. }
             | StoreCommand::DescribeRestore(_)
+            | StoreCommand::ListTopics
+            | StoreCommand::AbandonRestore { at: None, .. }
             | StoreCommand::BackUp { since_ms: Some(_) }
             | StoreCommand::Prune { dry_run: true, .. }
             | StoreCommand::RestoreTopic(RestoreTopic { dry_run: true, .. }) => None,
@@ -74,6 +84,10 @@ impl StoreCommand {
             StoreCommand::Supersede(directory) => Some(format!("adopt {directory}")),
             StoreCommand::Resume => Some("resume".to_owned()),
             StoreCommand::Prune { directory, .. } => Some(format!("prune {directory}")),
+            StoreCommand::AbandonRestore {
+                directory,
+                at: Some(end),
+            } => Some(format!("end the restore of {directory} at offset {end}")),
             StoreCommand::MarkRestored { directory, number } => {
                 Some(format!("mark backup {number} in {directory} as restored"))
             }
@@ -226,6 +240,36 @@ pub struct RestoredTopic {
     /// Empty unless the topic gets its former name. The command line commits them.
     #[serde(default)]
     pub positions: Vec<RestoredPosition>,
+}
+
+/// What is left of a partition whose backup has lost an object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AbandonedRestore {
+    /// It is empty if the loaded records are only a part of a compacted log, with outdated values.
+    pub offsets: Range<Offset>,
+    pub backup_end: Offset,
+}
+
+/// A topic that the store or its cluster knows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestorableTopic {
+    /// `None` if the topic was deleted before its name was saved.
+    pub name: Option<String>,
+    pub id: TopicId,
+    pub state: SourceState,
+    /// It is up to a few minutes after the deletion.
+    pub deleted_ms: Option<i64>,
+    /// Whether the store has a backup or tiered segments of it.
+    pub has_records: bool,
+    pub rounds: Option<TopicRounds>,
+}
+
+/// The rounds of backups that have a topic, by the times at which they were complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicRounds {
+    pub count: usize,
+    pub first_ms: i64,
+    pub last_ms: i64,
 }
 
 /// Where a group, a share group or a job continues in a partition of a restored topic.

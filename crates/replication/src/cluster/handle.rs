@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
 use ottla_protocol::LeaderEpoch;
-use ottla_protocol::extensions::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::types::NodeId;
 use ottla_storage::{DiskProbe, PartitionIdentity};
 use parking_lot::{Mutex, RwLock};
@@ -109,6 +109,8 @@ pub struct Cluster {
     pub(super) changing_members: Mutex<HashSet<u64>>,
     /// The groups whose leader was forced. Lock order: before the registry and the locks of a replica.
     pub(super) forced_leaders: Mutex<BTreeMap<u64, ForcedLeader>>,
+    /// The groups that continue from their backups. Lock order: before `forced_leaders`.
+    continuations: Mutex<BTreeMap<u64, BackupContinuation>>,
     /// The directories that have had a replica. The list only grows.
     pub(super) disks: Mutex<Vec<DiskProbe>>,
     /// See [`PeerRequestHandler::active_bytes_max`].
@@ -164,6 +166,7 @@ impl Cluster {
             active_groups: attention,
             changing_members: Mutex::default(),
             forced_leaders: Mutex::default(),
+            continuations: Mutex::default(),
             main_runtime: Handle::current(),
             disks: Mutex::default(),
             connection_bytes_max: AtomicUsize::new(usize::MAX),
@@ -323,15 +326,30 @@ impl Cluster {
     pub(crate) fn add_group(&self, group: u64, replica: HostedReplica) {
         let may_found = replica.partition.leader_epoch() == LeaderEpoch(0);
         self.watch_disk(replica.partition.log().directory());
+        let continuations = self.continuations.lock();
+        replica
+            .partition
+            .set_continuation(continuations.get(&group).copied());
         let forced = self.forced_leaders.lock();
         let decision = forced.get(&replica_group(group)).copied();
         replica.partition.follow_forced_leader(decision);
         self.registry.insert(group, replica);
-        drop(forced);
+        drop((forced, continuations));
         self.active_groups.wake(group);
         if may_found {
             self.active_groups.request_pass();
         }
+    }
+
+    /// Sets the groups that continue from their backups. Call it before their leaders are forced, so that those accept no record.
+    pub fn set_continuations(&self, next: BTreeMap<u64, BackupContinuation>) {
+        let mut known = self.continuations.lock();
+        for group in known.keys().chain(next.keys()) {
+            if let Some(replica) = self.registry.get(*group) {
+                replica.partition.set_continuation(next.get(group).copied());
+            }
+        }
+        *known = next;
     }
 
     /// Sets the groups whose leader was forced. Their replicas follow the decision now, or when they are opened.

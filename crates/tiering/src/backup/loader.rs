@@ -1,7 +1,8 @@
 //! Appends the records of a backup to the log of a partition that is being restored, at their offsets.
 //!
 //! Aborted batches and transaction markers are left out, and empty batches fill the holes. The records are replicated like
-//! any others, so a new leader continues at the end of its log.
+//! any others, so a new leader continues at the end of its log. A replica that has survived a disaster gets the markers too,
+//! because they end the transactions that are open in its log.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
@@ -57,23 +58,8 @@ impl BackupLoader {
         let epoch = partition.leading_epoch().ok_or(ErrorKind::Interrupted)?;
         let turn = self.turns.acquire().await.map_err(io::Error::other)?;
         let directory = BackupDirectory::of(partition.log());
-        let plan = match directory.read_newest(&self.store).await {
-            Ok(Some(plan)) if plan.is_restore_plan && plan.end == end => plan,
-            Err(error)
-                if error.kind() != ErrorKind::InvalidData || partition.is_half_restored() =>
-            {
-                return Err(error);
-            }
-            // The partition has a newer backup already, or was restored from tiered segments.
-            _ if !partition.is_half_restored() => return Ok(()),
-            _ => {
-                return Err(io::Error::other(format!(
-                    "the manifest of the backup in {} was missing or damaged when the restore began, or has been \
-                     removed since; restore the topic again with `ottla store restore-topic TOPIC --as NAME`, and only then \
-                     delete this one",
-                    directory.path()
-                )));
-            }
+        let Some(plan) = self.read_plan(partition, end).await? else {
+            return Ok(());
         };
         drop(turn);
         let chunks = plan.size_bytes().div_ceil(CHUNK_BYTES as u64);
@@ -97,6 +83,41 @@ impl BackupLoader {
         appender.raise_start().await
     }
 
+    /// `None` if nothing is left to load.
+    async fn read_plan(
+        &self,
+        partition: &Partition,
+        end: Offset,
+    ) -> io::Result<Option<BackupManifest>> {
+        let directory = BackupDirectory::of(partition.log());
+        match partition.continuation() {
+            Some(_) if !partition.is_half_restored() => return Ok(None),
+            Some(decided) => {
+                return directory
+                    .read_earlier(&self.store, decided.manifest)
+                    .await
+                    .map(Some);
+            }
+            None => {}
+        }
+        match directory.read_newest(&self.store).await {
+            Ok(Some(plan)) if plan.is_restore_plan && plan.end == end => Ok(Some(plan)),
+            Err(error)
+                if error.kind() != ErrorKind::InvalidData || partition.is_half_restored() =>
+            {
+                Err(error)
+            }
+            // The partition has a newer backup already, or was restored from tiered segments.
+            _ if !partition.is_half_restored() => Ok(None),
+            _ => Err(io::Error::other(format!(
+                "the manifest of the backup in {} was missing or damaged when the restore began, or has been \
+                 removed since; restore the topic again with `ottla restore --topic TOPIC --accept-loss --as NAME`, and \
+                 only then delete this one",
+                directory.path()
+            ))),
+        }
+    }
+
     async fn load_objects(
         &self,
         plan: &BackupManifest,
@@ -107,7 +128,10 @@ impl BackupLoader {
         for segment in Vec::from_iter(plan.objects.iter().filter(is_wanted)) {
             let key = &backup_segment_key(segment.object, number);
             let index = read_index(&self.store, key, segment).await?;
-            let reader = ObjectBatches::new(&index, segment, plan.start);
+            let reader = ObjectBatches {
+                keeps_markers: appender.partition.continuation().is_some(),
+                ..ObjectBatches::new(&index, segment, plan.start)
+            };
             let chunks = index.chunks_from(appender.end.max(plan.start)).to_vec();
             let downloads = stream::iter(chunks).map(|chunk| async move {
                 self.throttle.take(chunk.size_bytes as usize).await;
@@ -133,6 +157,7 @@ pub struct ObjectBatches {
     offsets: Range<Offset>,
     /// The start of the backup.
     start: Offset,
+    keeps_markers: bool,
 }
 
 impl ObjectBatches {
@@ -144,6 +169,7 @@ impl ObjectBatches {
                 .collect(),
             offsets: segment.object.base_offset..segment.next_offset,
             start,
+            keeps_markers: false,
         }
     }
 
@@ -166,11 +192,13 @@ impl ObjectBatches {
             }
             fill_hole(&mut end, header.base_offset, &mut batches).ok()?;
             end = header.next_offset();
-            batches.push(if header.has_producer() {
-                for_restore(batch)
-            } else {
-                batch
-            });
+            batches.push(
+                if header.has_producer() && !header.attributes.is_control() {
+                    for_restore(batch)
+                } else {
+                    batch
+                },
+            );
         }
         Some(batches)
     }
@@ -179,10 +207,12 @@ impl ObjectBatches {
     pub(super) fn committed(&self, chunk: Bytes) -> Option<Vec<Batch>> {
         let mut batches: Vec<Batch> = Batches(chunk).collect::<Result<_, _>>().ok()?;
         batches.retain(|Batch { header, .. }| {
-            header.record_count > 0
-                && !header.attributes.is_control()
-                && !self.is_aborted(header)
-                && header.next_offset() > self.start
+            let is_wanted = if header.attributes.is_control() {
+                self.keeps_markers && header.has_producer()
+            } else {
+                !self.is_aborted(header)
+            };
+            is_wanted && header.record_count > 0 && header.next_offset() > self.start
         });
         Some(batches)
     }
@@ -311,6 +341,7 @@ mod tests {
             aborted: [((1, Offset(2)), aborted)].into(),
             offsets: Offset(offsets.start)..Offset(offsets.end),
             start: Offset(start),
+            keeps_markers: false,
         };
         let appended = object.to_append(chunk, Offset(end))?;
         assert!(

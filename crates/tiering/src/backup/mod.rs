@@ -10,10 +10,12 @@
 //! - `next_step` decides what a leader uploads, and `writer` uploads it.
 //! - `cleanup` deletes the objects that are no longer needed, and `kept` looks after the backups that a log did not continue.
 //! - `restore_plan` checks a backup and prepares its restore, and `loader` appends its records to the new log.
+//! - `continuation` decides whether the loader can append them to a replica that has survived a disaster.
 //! - `reading` reads the records for a restore by the command line.
 //! - `salvage` finds the objects of a backup whose manifest is lost.
 
 mod cleanup;
+mod continuation;
 mod directory;
 mod kept;
 mod loader;

@@ -68,12 +68,17 @@ impl BackupManifest {
         Ok(())
     }
 
+    /// Whether the records below an offset are a state that the partition had, although compaction has removed some.
+    pub fn can_end_at(&self, end: Offset) -> bool {
+        end >= self.exact_from
+    }
+
     /// Lets the backup end before an object. It becomes empty if the rest is not a state that the partition had.
     pub fn cut_before(&mut self, damaged: &DamagedObject) {
         self.end = damaged.base_offset.max(self.start);
         self.objects
             .retain(|it| it.next_offset <= damaged.base_offset);
-        if self.end < self.exact_from {
+        if !self.can_end_at(self.end) {
             self.advance_start(self.end);
         }
         if let Some(last) = self.objects.last() {

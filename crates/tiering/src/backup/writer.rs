@@ -16,6 +16,7 @@ use ottla_replication::Partition;
 use ottla_storage::{CompactionPause, ObjectId, ReadError, RemoteSegment};
 use tokio::time::sleep;
 
+use super::continuation::is_original;
 use super::directory::BackupDirectory;
 use super::manifest::{BackupManifest, LastBatch, LogHistory};
 use super::next_step::{BackupStep, LogFacts, next_step};
@@ -405,11 +406,14 @@ async fn examine(store: &Store, partition: &Partition) -> io::Result<Baseline> {
         Err(error) => return Err(error),
     };
     let history = manifest.compare_with(partition).await?;
+    manifest.is_restore_plan |= partition
+        .continuation()
+        .is_some_and(|it| it.manifest == manifest.number);
     if history == LogHistory::Different {
         tracing::warn!(
             partition = %partition.log().name(), backup_end = manifest.end.0,
             "The partition's backup has records that its log lacks, so it is kept beside a new full copy; restore it \
-             with `ottla store restore-topic --kept`, or delete it with `ottla store prune`"
+             with `ottla restore --topic TOPIC --kept --as NAME`, or delete it with `ottla store prune`"
         );
         manifest.kept.push(manifest.number);
         return Ok(Baseline {
@@ -437,12 +441,17 @@ impl BackupManifest {
             return Err(interrupted());
         }
         let marks = partition.watermarks();
+        // Loaded batches have the epoch of the leader that has loaded them.
+        let loaded = partition
+            .continuation()
+            .filter(|it| it.manifest == self.number);
         Ok(match () {
             () if self.end <= marks.log_start_offset => LogHistory::Same,
+            () if loaded.is_some_and(|it| it.end_offset < self.end) => LogHistory::Different,
             () if self.end > marks.high_watermark => LogHistory::Different,
             () => match last_batch(partition, self.end).await? {
                 None => LogHistory::Different,
-                Some(_) if self.is_restore_plan => LogHistory::Same,
+                Some(_) if self.is_restore_plan || loaded.is_some() => LogHistory::Same,
                 Some(found) => self.last_batch.compare(found),
             },
         })
@@ -463,8 +472,7 @@ async fn last_batch(partition: &Partition, end: Offset) -> io::Result<Option<Las
         Some(header) => Some(LastBatch {
             epoch,
             crc: header.crc,
-            is_original: i64::from(header.record_count) == end - header.base_offset
-                && !header.attributes.has_delete_horizon(),
+            is_original: is_original(&header),
         }),
         None => Some(LastBatch {
             epoch,

@@ -17,6 +17,7 @@ use std::io::{self, ErrorKind};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_protocol::TopicId;
+use ottla_protocol::extensions::store_command::TopicRounds;
 use ottla_tiering::Store;
 use ottla_tiering::layout::ROUNDS;
 
@@ -83,6 +84,31 @@ impl PastRound {
             })
         });
         Ok(of_topic.collect())
+    }
+
+    /// The rounds that each topic is in.
+    pub(in crate::tiering) async fn of_each_topic(
+        store: &Store,
+    ) -> io::Result<BTreeMap<TopicId, TopicRounds>> {
+        let rounds = PastRound::list(store).await?;
+        let alike = rounds.chunk_by(|one, next| one.topics_ms == next.topics_ms);
+        let reads = Vec::from_iter(alike.map(|alike| async move {
+            io::Result::Ok((alike, alike[0].read_topics(store).await?))
+        }));
+        let mut reads = stream::iter(reads).buffered(PARTS_AT_ONCE);
+        let mut found = BTreeMap::new();
+        while let Some((alike, topics)) = reads.try_next().await? {
+            for id in topics.into_keys() {
+                let known = found.entry(id).or_insert(TopicRounds {
+                    count: 0,
+                    first_ms: alike[0].completed_ms,
+                    last_ms: 0,
+                });
+                known.count += alike.len();
+                known.last_ms = alike[alike.len() - 1].completed_ms;
+            }
+        }
+        Ok(found)
     }
 
     pub(in crate::tiering) async fn read_offsets(self, store: &Store) -> io::Result<SavedRound> {

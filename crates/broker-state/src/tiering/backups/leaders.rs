@@ -6,7 +6,6 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_metadata::config::backup_source;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_replication::Partition;
@@ -41,9 +40,8 @@ struct Duty {
 fn duty_of(tasks: &StoreTasks, (topic_id, number): PartitionId) -> Option<Duty> {
     let image = tasks.broker.metadata_cache.current();
     let topic = image.topic_by_id(topic_id)?;
-    let origin = backup_source(&topic.configs).and(topic.origin.as_ref());
     let duty = Duty {
-        restored_end: origin.and_then(|it| it.end_offset(number)),
+        restored_end: topic.restored_end(number),
         is_backed_up: tasks
             .broker
             .dynamic_config
@@ -145,7 +143,10 @@ impl LedPartition {
                     () = self.attend_restore(end) => {}
                 }
             }
-            self.keep_backed_up().await;
+            // Otherwise the replica has heard of a recovery just before the metadata, and the next task loads it.
+            if !self.partition.is_half_restored() {
+                self.keep_backed_up().await;
+            }
         };
         tokio::select! {
             biased;
@@ -164,6 +165,10 @@ impl LedPartition {
         }
         self.tasks.report(self.work(), Ok(()));
         if !was_complete {
+            let end = self
+                .partition
+                .continuation()
+                .map_or(end, |it| it.end_offset);
             tracing::info!(target: LOGGER, partition = self.name(), end = end.0, "Restored the partition from its backup");
         }
     }

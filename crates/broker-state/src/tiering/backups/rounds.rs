@@ -5,7 +5,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_metadata::image::MetadataImage;
+use futures::{StreamExt, stream};
+use ottla_metadata::config::backup_source;
+use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::operations::AlterStore;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::extensions::store_report::{REPORTED_NAMES_MAX, RoundProgress};
@@ -20,7 +22,6 @@ use super::history::{HistoryWriter, RoundTopics};
 use super::saved_round::{GroupOffsets, SavedRound};
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
-use crate::tiering::LOGGER;
 use crate::tiering::ownership::{alter, latest_image};
 use crate::tiering::task::StoreTasks;
 use crate::tiering::topic_definition::TopicDefinition;
@@ -28,6 +29,7 @@ use crate::tiering::topic_definition::TopicDefinition;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const CHANGES_AT_ONCE: usize = 64;
 
 struct Round {
     request: RoundRequest,
@@ -295,20 +297,36 @@ impl<'a> RoundController<'a> {
 
     async fn finish_restores(&self, image: &MetadataImage, answers: &[BackupAnswer]) {
         let restored = BTreeSet::from_iter(answers.iter().flat_map(|it| &it.restored).copied());
-        let topics = Vec::from_iter(image.backup_restores().map(|it| Arc::clone(it.0)));
-        for topic in topics {
+        let is_complete = |topic: &TopicImage| {
             let count = topic.origin.as_ref().map_or(0, |it| it.end_offsets.len());
-            // After a failure, the next step tries again.
-            if (0..)
+            (0..)
                 .take(count)
                 .all(|number| restored.contains(&(topic.id, number)))
-                && alter(&self.tasks.broker, AlterStore::FinishRestore(topic.id))
-                    .await
-                    .is_ok()
-            {
-                tracing::info!(target: LOGGER, topic = %topic.name, "All partitions of the topic have been restored from their backups");
-            }
-        }
+        };
+        let topics = image
+            .backup_restores()
+            .filter(|(topic, _)| is_complete(topic));
+        let topics = topics.map(|(topic, _)| AlterStore::FinishRestore(topic.id));
+        // While its topic is being restored, a partition needs the end that a recovery has given it.
+        let partitions = image.continuing().filter(|(topic, number, _)| {
+            restored.contains(&(topic.id, *number)) && backup_source(&topic.configs).is_none()
+        });
+        let partitions = partitions.map(|(topic, partition, state)| AlterStore::SetContinuation {
+            topic_id: topic.id,
+            partition,
+            previous: state.continuation.as_deref().copied(),
+            next: None,
+        });
+        let changes = Vec::from_iter(
+            topics
+                .chain(partitions)
+                .map(|it| alter(&self.tasks.broker, it)),
+        );
+        // After a failure, the next step tries again.
+        stream::iter(changes)
+            .buffer_unordered(CHANGES_AT_ONCE)
+            .count()
+            .await;
     }
 }
 

@@ -111,7 +111,7 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                  changed ({reason})"),
             if !has_majority {
                 "start the brokers that are down: a majority of the metadata voters must be running. If their \
-                 disks are permanently lost, run `ottla recover majority` on a surviving broker"
+                 disks are permanently lost, `ottla recover` shows each way back"
             } else if broken_connections(survey).is_empty() {
                 "a majority of the metadata voters must be running: start those that are down, and check the \
                  logs and disks of the others"
@@ -222,8 +222,8 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                     REPAIR_NETWORK.to_owned()
                 } else if may_have_lost_replicas {
                     format!(
-                        "{restart}. If replicas are permanently lost, `ottla recover partition --all --dry-run` shows \
-                         what an unclean election would give up"
+                        "{restart}. If replicas are permanently lost, `ottla recover` shows each way back, and what \
+                         it would lose"
                     )
                 } else {
                     restart.to_owned()

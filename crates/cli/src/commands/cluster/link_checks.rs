@@ -14,11 +14,17 @@ const LAG_MS_MAX: i64 = 60_000;
 const OFFSETS_AGE_MS_MAX: i64 = 300_000;
 
 pub(super) async fn ask(client: &Client) -> Result<Vec<CheckFinding>, ClientError> {
+    Ok(check(&describe_all(client).await?))
+}
+
+pub(in crate::commands) async fn describe_all(
+    client: &Client,
+) -> Result<Vec<LinkDescription>, ClientError> {
     let mut links = Vec::new();
     for name in client.admin().list_links().await? {
         links.extend(client.admin().describe_link(&name).await?);
     }
-    Ok(check(&links))
+    Ok(links)
 }
 
 fn check(links: &[LinkDescription]) -> Vec<CheckFinding> {
@@ -57,7 +63,7 @@ fn check(links: &[LinkDescription]) -> Vec<CheckFinding> {
     .collect()
 }
 
-fn is_overdue(link: &LinkDescription) -> bool {
+pub(in crate::commands) fn is_overdue(link: &LinkDescription) -> bool {
     let is_cut_off = |it: &MirrorStatus| match it.state {
         MirrorState::Stopped => true,
         MirrorState::Waiting | MirrorState::Paused => {

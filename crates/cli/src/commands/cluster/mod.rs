@@ -11,7 +11,7 @@ mod disk_checks;
 mod features;
 mod health;
 mod leaders;
-mod link_checks;
+pub(super) mod link_checks;
 mod log_dirs;
 mod network_checks;
 mod recovery_checks;

@@ -91,7 +91,7 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .flat_map(|report| &report.unexplained);
     let reason = "these directories in the object store have segments that this cluster does not use and will not delete";
     let next = "list the objects with `ottla store prune --dry-run`; bring back a topic that you need with \
-         `ottla store restore-topic`, and delete the rest with `ottla store prune`";
+         `ottla restore --topic TOPIC`, and delete the rest with `ottla store prune`";
     Note.finding("store-unexplained", reason, next)
         .about(directories.cloned().collect())
 }
@@ -103,8 +103,8 @@ fn restores(survey: &ClusterSurvey) -> Option<CheckFinding> {
         Some((name, error)) => Critical.finding(
             "store-restoring",
             format!("these partitions serve no clients, and the restore of {name} from the object store fails ({error})"),
-            "check the object store, or copy a missing .segment object back into it; if that is lost, or if the manifest \
-             was missing, restore what is left with `ottla store restore-topic TOPIC --accept-loss --as NAME`",
+            "check the object store, or copy a missing .segment object back into it; if that is lost, `ottla recover` \
+             shows how to continue with what is left",
         ),
         None => Warning.finding(
             "store-restoring",
@@ -161,7 +161,7 @@ fn kept(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .values()
         .flat_map(|report| &report.kept_backups);
     let reason = "these partitions have an earlier backup in the object store, which may have records that they have lost";
-    let next = "restore it with `ottla store restore-topic TOPIC --kept --as NAME`, and then delete it with `ottla store prune --topic TOPIC`";
+    let next = "restore it with `ottla restore --topic TOPIC --kept --as NAME`, and then delete it with `ottla store prune --topic TOPIC`";
     Warning
         .finding("store-backup-kept", reason, next)
         .about(partitions.cloned().collect())

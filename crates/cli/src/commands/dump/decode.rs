@@ -146,6 +146,7 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "removing": nodes(&record.state.removing),
             "emptied": nodes(&record.state.possibly_empty),
             "group_id": record.state.group_id,
+            "continuation": record.state.continuation.as_deref(),
             "forced_leader": record.state.forced_leader.as_ref().map(|it| it.node),
         }),
         metadata::MetadataRecord::Config(record) => json!({

@@ -17,7 +17,7 @@ const CLUSTER_ID_BYTES_MAX: usize = 64;
 /// Use this to test a restore, or to read old data, while the original cluster keeps running. Run it on the copy of
 /// each broker before you start that copy, with the settings that the copy will use and with the same new cluster ID.
 /// The copies then connect only to the brokers in their ottla.peer.seeds, do not write to the original's object store,
-/// and begin with all jobs paused. If you have not copied a majority of the brokers, start the copies and then run `ottla recover majority`.
+/// and begin with all jobs and links paused. If you have not copied a majority of the brokers, start the copies and then run `ottla recover majority`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -73,7 +73,7 @@ impl CopyArgs {
         output.lines(&[
             escaped(&format!("{path} has the data of broker {node} of cluster {original}.")),
             format!("It becomes broker {node} of the separate cluster {new}, and keeps all its records."),
-            "Its jobs will be paused, because they would use the original's endpoints and tables.".to_owned(),
+            "Its links and jobs will be paused, because they would use the original's sources, endpoints and tables.".to_owned(),
             escaped(&format!("It can never rejoin cluster {original}, so make sure that this directory is a copy.")),
         ])?;
         output.finish()?;

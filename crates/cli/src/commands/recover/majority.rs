@@ -123,7 +123,7 @@ fn lines(plan: &MajorityPlan, lost: &[NodeId]) -> Vec<String> {
 }
 
 /// For example `broker 1` or `brokers 2, 3`.
-fn brokers(nodes: &[NodeId]) -> String {
+pub(super) fn brokers(nodes: &[NodeId]) -> String {
     let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     let noun = if ids.len() == 1 { "broker" } else { "brokers" };
     format!("{noun} {}", ids.join(", "))

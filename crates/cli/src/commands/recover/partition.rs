@@ -7,6 +7,7 @@ use ottla_protocol::ErrorCode;
 use serde_json::json;
 use tokio::time::timeout;
 
+use super::stuck::StuckRestore;
 use super::{groups, plan};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
@@ -16,14 +17,16 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::quantities::counted;
 
-const GROUPS_TIMEOUT: Duration = Duration::from_secs(5);
+const QUESTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Hold an unclean leader election for partitions that have lost their majority
+/// Let partitions continue that have lost their majority, or an object of the backup that they are loading
 ///
-/// The most up-to-date replica that is running becomes the leader, and the records that it lacks are lost. The brokers
-/// of the other replicas must be fenced, or have new disks. The offsets of groups are lowered to the new end first. The
-/// command shows where each partition would continue, and asks for confirmation. It needs the DESCRIBE and ALTER permissions on the cluster. If the metadata quorum has lost its
-/// majority too, use `ottla recover majority`.
+/// This is an unclean leader election: the most up-to-date replica that is running becomes the leader. If the partition's
+/// backup in the object store reaches further, the leader loads the rest from there. Later records are lost, and the offsets
+/// of groups are lowered to the new end first. The brokers of the other replicas must be fenced, or have new disks.
+///
+/// The command shows where each partition would continue, and asks for confirmation. It needs the DESCRIBE and ALTER
+/// permissions on the cluster. If the metadata quorum has lost its majority too, use `ottla recover majority`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -67,11 +70,15 @@ impl PartitionArgs {
             .plan_unclean_elections()
             .await?
             .ok_or_else(unsupported)?;
-        plans.retain(|it| {
-            (self.all || self.topic.as_ref() == Some(&it.topic))
-                && (self.partition.is_empty() || self.partition.contains(&it.partition))
-        });
-        if plans.is_empty() {
+        let is_meant = |topic: &String, partition: &i32| {
+            (self.all || self.topic.as_ref() == Some(topic))
+                && (self.partition.is_empty() || self.partition.contains(partition))
+        };
+        plans.retain(|it| is_meant(&it.topic, &it.partition));
+        let stuck = timeout(QUESTION_TIMEOUT, StuckRestore::find(&client)).await;
+        let mut stuck = stuck.ok().and_then(Result::ok).unwrap_or_default();
+        stuck.retain(|it| is_meant(&it.topic, &it.partition));
+        if plans.is_empty() && stuck.is_empty() {
             let of_topic = self
                 .topic
                 .map(|it| format!(" of topic {}", escaped(&it)))
@@ -82,13 +89,14 @@ impl PartitionArgs {
         }
         let mut output = Output::new();
         if self.json {
-            output.json(&json!({"partitions": plans}))?;
+            output.json(&json!({"partitions": plans, "restores": stuck}))?;
         } else {
             output.lines(&plan::lines(&plans))?;
+            output.lines(&Vec::from_iter(stuck.iter().map(StuckRestore::line)))?;
         }
         output.finish()?;
         // The offsets may be in a partition that has no leader either.
-        let found = timeout(GROUPS_TIMEOUT, groups::beyond_end(&client, &plans)).await;
+        let found = timeout(QUESTION_TIMEOUT, groups::beyond_end(&client, &plans)).await;
         for line in groups::lines(found.ok().and_then(Result::ok).as_deref()) {
             message!("{line}");
         }
@@ -99,18 +107,26 @@ impl PartitionArgs {
         let names: Vec<_> = eligible
             .map(|it| (it.topic.as_str(), it.partition))
             .collect();
-        if names.is_empty() {
+        let ends = Vec::from_iter(
+            stuck
+                .iter()
+                .filter_map(|it| Some((it, it.rest.as_ref().ok()?.offsets.end))),
+        );
+        if names.is_empty() && ends.is_empty() {
             return Err(CommandError::failed(
-                "no replica can become the leader; nothing was changed",
+                "no partition can continue; nothing was changed",
             ));
         }
         let what = format!(
-            "elect unclean leaders for {}",
-            counted(names.len(), "partition")
+            "recover {}, with the loss that is shown above",
+            counted(names.len() + ends.len(), "partition")
         );
         self.confirm.ask_on_cluster(&client, &what)?;
-        let outcomes = admin.elect_unclean_leaders(&names).await?.into_iter();
-        let outcomes = outcomes.map(|(name, outcome)| match outcome {
+        let mut outcomes = Vec::new();
+        if !names.is_empty() {
+            outcomes.extend(admin.elect_unclean_leaders(&names).await?);
+        }
+        let outcomes = outcomes.into_iter().map(|(name, outcome)| match outcome {
             Ok(()) => Ok((name, "has a new leader")),
             Err(error) if error.code() == Some(ErrorCode::ElectionNotNeeded) => {
                 Ok((name, "no longer needs an election"))
@@ -121,7 +137,10 @@ impl PartitionArgs {
             message!("{}-{partition} {what}", escaped(&topic));
             Ok(())
         })?;
-        if names.len() < plans.len() {
+        for (restore, end) in &ends {
+            restore.abandon(&client, *end).await?;
+        }
+        if names.len() + ends.len() < plans.len() + stuck.len() {
             return Err(CommandError::failed("some partitions stay offline"));
         }
         Ok(())

@@ -15,6 +15,7 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
     }
     let rows: Vec<_> = plans.iter().map(row).collect();
     let mut lines = table::lines(&HEADS, &rows);
+    lines.extend(backup_lines(plans));
     for plan in plans {
         if let PlannedAction::Continue {
             open_transaction_offset: Some(offset),
@@ -36,6 +37,26 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
         );
     }
     lines
+}
+
+fn backup_lines(plans: &[PartitionPlan]) -> Vec<String> {
+    let unusable = plans.iter().filter_map(|plan| {
+        let backup = plan.backup.as_ref()?;
+        Some(escaped(&format!(
+            "The backup of {} ends at offset {}, but cannot be used, because {}. It will be kept: restore it afterwards with \
+             `ottla restore --topic {} --kept --as NAME`.",
+            name(plan),
+            backup.continuation.end_offset,
+            backup.obstacle.as_ref()?,
+            plan.topic
+        )))
+    });
+    let loading = plans.iter().any(|it| it.loaded_backup().is_some()).then(|| {
+        "A partition that continues from its backup serves no clients until it has loaded that. `ottla cluster health` \
+         shows the progress."
+            .to_owned()
+    });
+    unusable.chain(loading).collect()
 }
 
 pub(super) fn stays_offline(plan: &PartitionPlan) -> bool {
@@ -74,7 +95,21 @@ fn row(plan: &PartitionPlan) -> Vec<String> {
             ("none".to_owned(), none(), none(), loss)
         }
     };
-    vec![name(plan), leader, end, newest, loss]
+    let Some((backup, from)) = plan.loaded_backup().zip(plan.lossy_end_of_replicas()) else {
+        return vec![name(plan), leader, end, newest, loss];
+    };
+    let end = backup.continuation.end_offset;
+    let loss = format!(
+        "any records after END; offsets {from} to {} come from the backup",
+        end - 1
+    );
+    vec![
+        name(plan),
+        leader,
+        end.to_string(),
+        format!("before {}", format_timestamp(backup.time_ms)),
+        loss,
+    ]
 }
 
 #[cfg(test)]
@@ -95,6 +130,7 @@ mod tests {
                 committed_end_max: committed_end_max.map(Offset),
                 is_lossless,
             },
+            backup: None,
         };
         lines(&[plan]).join("\n")
     }

@@ -1,6 +1,8 @@
 //! `ottla restore`.
 //!
 //! - `run`: the command;
+//! - `listing`: what can be restored;
+//! - `own_store`: topics that the brokers restore from their own store, and the `positions` of their groups;
 //! - `plan`: the order of its steps, and their checks;
 //! - `source`: reading the file, or a `store` that looks like one with its `store_manifest`;
 //! - `contents`: what the records of a backup will be in the new cluster. Pure;
@@ -16,11 +18,14 @@
 
 mod batches;
 mod contents;
-pub(super) mod jobs;
+mod jobs;
+mod listing;
+mod own_store;
 mod plan;
+mod positions;
 mod records;
 mod report;
-pub(super) mod rest;
+mod rest;
 mod run;
 mod schemas;
 mod settings;

@@ -1,7 +1,7 @@
 //! The command. Nothing is changed before the whole file has been read, and the cluster has checked what it can.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
 use ottla_client::Client;
@@ -10,16 +10,18 @@ use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_security::secret::Secret;
 
+use super::own_store::{OwnStoreArgs, TopicRestore};
 use super::plan::RestorePlan;
 use super::schemas::{self, SchemaImport};
 use super::settings::{SettingRules, dynamic_defaults, target_defaults};
 use super::source::RestoreSource;
 use super::store::StoreBackup;
 use super::topics::PlannedTopic;
-use super::{report, rest, target, topics};
+use super::{listing, report, rest, target, topics};
 use crate::commands::backup::brokers::ClusterBrokers;
 use crate::commands::backup::manifest::{BackupManifest, BackupPart};
 use crate::commands::backup::registry::named_url;
+use crate::commands::store::session::StoreSession;
 use crate::commands::user::surprise_in;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
@@ -29,42 +31,48 @@ use crate::own_tenants::own_tenants;
 use crate::properties;
 use crate::times::{TimeArg, parse_time};
 
-/// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
+/// Restore topics or a whole cluster from an object store or a backup file
 ///
-/// The backup is a file, or the object store of a cluster. A store is only read, so that cluster can keep running. Its
-/// credentials come from the environment, and `ottla dump URL` lists what it has.
+/// Without a file or URL, the brokers restore topics from their own object store, also deleted ones. This needs the ALTER
+/// permission on the cluster. Tiered segments are shared, and a partition serves clients when the rest is downloaded.
 ///
-/// The whole backup is checked first. Records keep their partition, offset, key, value, headers and timestamp.
-/// A cluster other than Ottla numbers them from 0 instead, and group offsets are then translated to point at the
-/// same records. Do not start producers or consumers until the restore is complete.
+/// With a file or URL, this command copies a whole backup to an empty cluster, or selected topics to any cluster. A store
+/// is only read, so its cluster can keep running. The credentials come from the environment. The whole backup is checked
+/// first. Do not start producers or consumers until the restore is complete.
 ///
-/// Topics keep the retention and cleanup policy that they had in the old cluster, except that a limit is turned off if
-/// it would delete restored records at once.
+/// Records keep their partition, offset, key, value, headers and timestamp. A cluster other than Ottla numbers them from 0
+/// instead, and group offsets are then translated. A topic that keeps its name gets the positions of its groups and jobs
+/// back, and the jobs are paused. A retention limit is turned off if it would delete restored records at once.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
+  ottla restore --list                                    show what the cluster's own store has
+  ottla restore --topic orders                            restore a deleted topic from it
+  ottla restore --topic orders --time -2h --as before     restore it as it was two hours ago
+  ottla restore s3://bucket/production -b staging:9092    rehearse the restore of a cluster
   ottla restore monday.backup --dry-run
   ottla restore monday.backup --passwords passwords.properties
   ottla restore monday.backup --resume                    continue after an interruption
-  ottla restore monday.backup --topic orders              restore a deleted topic
-  ottla restore monday.backup --topic orders --as old     restore it beside the current one
-  ottla restore monday.backup --replication-factor 1 --skip acls,users
-  ottla restore s3://bucket/production --time -2h         restore another cluster as it was two hours ago")]
+  ottla restore monday.backup --topic orders --as old     restore a topic beside the current one")]
 pub(crate) struct RestoreArgs {
-    /// A file that `ottla backup` has written, or the URL of an object store
-    #[arg(value_name = "FILE|URL")]
-    file: PathBuf,
+    /// A file that `ottla backup` has written, or the URL of an object store [default: the cluster's own store]
+    #[arg(value_name = "FILE|URL", required_unless_present_any = ["topic", "list"])]
+    file: Option<PathBuf>,
+
+    /// List the topics and the times that can be restored
+    #[arg(long, conflicts_with_all = ["time", "new_name", "resume", "dry_run"])]
+    list: bool,
 
     /// From an object store, restore the last round of backups that was complete at this time, such as
-    /// 2026-11-23T10:00:00Z or -2h [default: the last round]
+    /// 2026-11-23T10:00:00Z or -2h [default: the last round, or the newest records of the cluster's own store]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     time: Option<TimeArg>,
 
     /// Continue an interrupted restore of the same backup
-    #[arg(long)]
+    #[arg(long, requires = "file")]
     resume: bool,
 
-    /// Restore only these topics, with their schemas and group offsets; a topic that already exists must be empty
+    /// Restore only these topics, with their schemas and group offsets; a file or URL can also fill an empty topic
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
 
@@ -73,19 +81,19 @@ pub(crate) struct RestoreArgs {
     new_name: Option<String>,
 
     /// Whether to turn off each retention limit that the restored records already exceed
-    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
+    #[arg(long, requires = "file", value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
     keep_expired: bool,
 
     /// Make yourself the user of all restored jobs; without this, only a super user can restore the jobs of others
-    #[arg(long)]
+    #[arg(long, requires = "file")]
     take_over_jobs: bool,
 
     /// Number the records of each partition from 0, without gaps, and translate the group offsets
-    #[arg(long)]
+    #[arg(long, requires = "file")]
     renumber: bool,
 
     /// The URL of any broker's HTTP port, used to reach the schema registry [default: the address that the brokers report]
-    #[arg(long, value_name = "URL")]
+    #[arg(long, requires = "file", value_name = "URL")]
     registry: Option<String>,
 
     /// Parts of the backup to skip
@@ -93,24 +101,27 @@ pub(crate) struct RestoreArgs {
     skip: Vec<BackupPart>,
 
     /// Names of configs not to restore on any resource, such as configs that only the source cluster supports
-    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    #[arg(long, requires = "file", value_name = "NAME,…", value_delimiter = ',')]
     skip_config: Vec<String>,
 
     /// Number of replicas of each partition [default: as in the backup]
-    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
+    #[arg(short, long, requires = "file", value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
 
     /// A properties file with a line USER=PASSWORD for each user to be created
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, requires = "file", value_name = "FILE")]
     passwords: Option<PathBuf>,
 
     /// Validate the backup and the target cluster without restoring anything
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object
+    /// Print JSON; this needs a file, a URL or --list
     #[arg(long)]
     json: bool,
+
+    #[command(flatten, next_help_heading = "Without a file or URL")]
+    own_store: OwnStoreArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,
@@ -118,8 +129,56 @@ pub(crate) struct RestoreArgs {
 
 impl RestoreArgs {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
-        let source = self.source()?;
-        let store = match self.file.to_str().filter(|it| it.contains("://")) {
+        let url = self
+            .file
+            .as_deref()
+            .and_then(Path::to_str)
+            .filter(|it| it.contains("://"));
+        match &self.file {
+            Some(path) if self.list && url.is_none() => {
+                listing::of_file(path, &self.topic, self.json)
+            }
+            _ if self.list => listing::of_store(url, &self.connect, &self.topic, self.json).await,
+            Some(path) => Box::pin(self.copy(path, url)).await,
+            None => Box::pin(self.restore_in_brokers()).await,
+        }
+    }
+
+    /// Checks all topics before it restores the first.
+    async fn restore_in_brokers(&self) -> Result<(), CommandError> {
+        let usage = |why: &str| Err(CommandError::Usage(why.to_owned()));
+        let renamed = self.renamed()?;
+        if self.json {
+            return usage("--json needs a file, a URL or --list");
+        } else if self.skip.iter().any(|it| *it != BackupPart::Groups) {
+            return usage(
+                "without a file or URL, --skip accepts only groups, because nothing else is restored with a topic",
+            );
+        } else if self.own_store.id.is_some() && self.topic.len() > 1 {
+            return usage("--id: --topic must name exactly one topic");
+        }
+        let session = StoreSession::open(&self.connect).await?;
+        let time_ms = self.time.as_ref().map(|it| it.announced("--time"));
+        let mut restores = Vec::new();
+        for topic in BTreeSet::from_iter(&self.topic) {
+            let name = renamed.map_or(topic.as_str(), |(_, new)| new);
+            let request = self.own_store.request(topic, name, time_ms);
+            restores.push(TopicRestore::plan(&session, request, !self.skip.is_empty()).await?);
+        }
+        if self.dry_run {
+            message!("nothing was changed, because this is a dry run");
+            return Ok(());
+        }
+        for restore in restores {
+            restore.execute(&session).await?;
+        }
+        Ok(())
+    }
+
+    /// `url` is the path, if that names a store.
+    async fn copy(&self, path: &Path, url: Option<&str>) -> Result<(), CommandError> {
+        let renamed = self.renamed()?;
+        let store = match url {
             Some(url) => {
                 let time_ms = self.time.as_ref().map(|it| it.announced("--time"));
                 let store = StoreBackup::open(url, &self.topic, time_ms).await?;
@@ -138,8 +197,9 @@ impl RestoreArgs {
             None => None,
         };
         let source = RestoreSource {
+            path,
             store: store.as_ref(),
-            ..source
+            renamed,
         };
         let url = self.registry.as_deref().map(named_url).transpose()?;
         let client = self.connect.client_without_settings().await?;
@@ -169,9 +229,10 @@ impl RestoreArgs {
         report::result(&plan, self.dry_run, self.json)
     }
 
-    fn source(&self) -> Result<RestoreSource<'_>, CommandError> {
+    /// The old name and the new one.
+    fn renamed(&self) -> Result<Option<(&str, &str)>, CommandError> {
         let usage = |why: &str| CommandError::Usage(format!("--as: {}", escaped(why)));
-        let renamed = match (self.new_name.as_deref(), &self.topic[..]) {
+        Ok(match (self.new_name.as_deref(), &self.topic[..]) {
             (None, _) => None,
             (Some(new), _) if is_internal(new) => {
                 return Err(usage(
@@ -184,11 +245,6 @@ impl RestoreArgs {
                 Some((old.as_str(), new))
             }
             (Some(_), _) => return Err(usage("--topic must name exactly one topic")),
-        };
-        Ok(RestoreSource {
-            path: &self.file,
-            store: None,
-            renamed,
         })
     }
 
@@ -329,7 +385,7 @@ impl RestoreArgs {
             .find(|name| manifest.topics.iter().all(|it| it.name != **name))
         {
             return Err(CommandError::failed(format!(
-                "the backup does not contain topic {missing}; run `ottla dump` to list its topics"
+                "the backup does not contain topic {missing}; use --list to see its topics"
             )));
         }
         manifest

@@ -51,7 +51,10 @@ impl AdoptArgs {
         let plan = make_plan(&session, store).await?;
         print_plan(&plan.lines())?;
         check_loss(plan.has_loss(), self.accept_loss)?;
-        if !session.proceeds(&format!("adopt the object store {}", plan.store.url))? {
+        if !self.store.proceeds(
+            &session,
+            &format!("adopt the object store {}", plan.store.url),
+        )? {
             return Ok(());
         }
         let owner = plan.store.owner.clone();
@@ -71,7 +74,7 @@ impl AdoptArgs {
 }
 
 /// Fails unless all brokers find the same owner.
-async fn describe_everywhere(session: &StoreSession<'_>) -> Result<StoreDescription, CommandError> {
+async fn describe_everywhere(session: &StoreSession) -> Result<StoreDescription, CommandError> {
     let first: StoreDescription = session.send(&StoreCommand::Describe).await?;
     for &node in &session.brokers[1..] {
         let other: StoreDescription = session.send_to(node, &StoreCommand::Describe).await?;
@@ -93,7 +96,7 @@ async fn describe_everywhere(session: &StoreSession<'_>) -> Result<StoreDescript
 }
 
 async fn wait_until_owner_is_gone(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     first: &StoreDescription,
 ) -> Result<(), CommandError> {
     if first.owner_alive_ms == 0 {
@@ -119,7 +122,7 @@ async fn wait_until_owner_is_gone(
 }
 
 async fn make_plan(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     store: StoreDescription,
 ) -> Result<AdoptionPlan, CommandError> {
     let directories: Vec<StoreDirectory> = session.send(&StoreCommand::ListDirectories).await?;
@@ -147,7 +150,7 @@ async fn make_plan(
 }
 
 async fn check_partition(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     leader: NodeId,
     directory: &StoreDirectory,
 ) -> Result<SegmentCheck, CommandError> {
@@ -171,7 +174,7 @@ async fn check_partition(
 }
 
 /// The steps after the claim.
-async fn finish(session: &StoreSession<'_>, plan: &AdoptionPlan) -> Result<(), CommandError> {
+async fn finish(session: &StoreSession, plan: &AdoptionPlan) -> Result<(), CommandError> {
     // Only now do two empty directories with the same path differ.
     describe_everywhere(session).await?;
     for (directory, _) in plan.overtaken() {

@@ -113,7 +113,7 @@ impl AdoptionPlan {
             ),
             section(
                 "The cluster does not use these partitions in the store. Their objects stay until you run \
-                 `ottla store prune`, and `ottla store restore-topic` can bring back a topic that the cluster lacks:",
+                 `ottla store prune`, and `ottla restore --topic` can bring back a topic that the cluster lacks:",
                 unused.map(partition_name),
             ),
             section(

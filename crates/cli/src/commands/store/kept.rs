@@ -5,9 +5,9 @@ use ottla_protocol::extensions::store_command::KeptBackup;
 use crate::timestamps::format_timestamp;
 
 /// A partition, and the number of a manifest.
-pub(super) type KeptName = (i32, u64);
+pub(in crate::commands) type KeptName = (i32, u64);
 
-pub(super) fn parse_kept(text: &str) -> Result<KeptName, String> {
+pub(in crate::commands) fn parse_kept(text: &str) -> Result<KeptName, String> {
     let parsed = text
         .split_once(':')
         .and_then(|(partition, number)| partition.parse().ok().zip(number.parse().ok()));
@@ -16,7 +16,7 @@ pub(super) fn parse_kept(text: &str) -> Result<KeptName, String> {
     })
 }
 
-pub(super) fn describe(partition: i32, kept: &KeptBackup) -> String {
+pub(in crate::commands) fn describe(partition: i32, kept: &KeptBackup) -> String {
     let content = match &kept.offsets {
         Some(offsets) => format!(
             "start {}, end {}, of {}",

@@ -1,15 +1,13 @@
-//! `ottla store`: one file per subcommand, and [`session`], [`kept`] and [`positions`], which they use. The brokers access
+//! `ottla store`: one file per subcommand, and [`session`] and [`kept`], which they use. The brokers access
 //! the store, so the command line needs no credentials for it.
 
 mod adopt;
 mod adoption_plan;
 mod backup;
-mod kept;
+pub(super) mod kept;
 mod pause;
-mod positions;
 mod prune;
-mod restore_topic;
 mod run;
-mod session;
+pub(super) mod session;
 
 pub(crate) use run::StoreSubcommand;

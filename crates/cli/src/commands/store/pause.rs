@@ -36,7 +36,7 @@ impl PauseArgs {
                  restore from the store would not have those records."
                     .to_owned(),
             ])?;
-            if !session.proceeds("pause the object store")? {
+            if !self.store.proceeds(&session, "pause the object store")? {
                 return Ok(());
             }
             session.send::<()>(&StoreCommand::Pause).await?;
@@ -54,7 +54,7 @@ impl PauseArgs {
     }
 }
 
-async fn wait_until_idle(session: &StoreSession<'_>, node: NodeId) -> Result<(), CommandError> {
+async fn wait_until_idle(session: &StoreSession, node: NodeId) -> Result<(), CommandError> {
     for polls in 1_u32.. {
         let report = session.client.admin().describe_store(node).await.map_err(|error| {
             CommandError::failed(format!(

@@ -64,7 +64,7 @@ impl PruneArgs {
             return Ok(());
         }
         Err(CommandError::failed(
-            "kept backups that were never restored have not been deleted: restore each with `ottla store restore-topic \
+            "kept backups that were never restored have not been deleted: restore each with `ottla restore --topic \
              TOPIC --kept=PARTITION:NUMBER --as NAME`, or give it up with `ottla store prune --topic TOPIC --kept \
              PARTITION:NUMBER`",
         ))
@@ -84,7 +84,7 @@ impl PruneArgs {
 
     async fn delete(
         &self,
-        session: &StoreSession<'_>,
+        session: &StoreSession,
         targets: &[PruneTarget],
     ) -> Result<(), CommandError> {
         let rows: Vec<_> = targets.iter().map(PruneTarget::row).collect();
@@ -101,7 +101,7 @@ impl PruneArgs {
             "permanently delete {} and all records in them",
             counted(objects, "object")
         );
-        if !session.proceeds(&what)? {
+        if !self.store.proceeds(session, &what)? {
             return Ok(());
         }
         let (mut countdown, mut deleted) = (Countdown::start("deleting", objects as u64), 0);
@@ -126,7 +126,7 @@ impl PruneArgs {
 }
 
 async fn find_targets(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     args: &PruneArgs,
 ) -> Result<Vec<PruneTarget>, CommandError> {
     let mut directories: Vec<StoreDirectory> = session.send(&StoreCommand::ListDirectories).await?;

@@ -2,19 +2,19 @@
 
 use clap::Subcommand;
 
-use super::{adopt, backup, pause, prune, restore_topic};
+use super::{adopt, backup, pause, prune};
 use crate::failure::CommandError;
 
-/// Back up topics to the cluster's object store and restore them from it, or pause, adopt and prune the store
+/// Back up topics to the cluster's object store, or pause, adopt and prune the store
 ///
-/// These commands work only with Ottla, and need the ALTER permission on the cluster.
+/// These commands work only with Ottla, and need the ALTER permission on the cluster. To restore from the store, use
+/// `ottla restore`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StoreSubcommand {
     Backup(backup::BackupArgs),
     Pause(pause::PauseArgs),
     Adopt(adopt::AdoptArgs),
     Prune(prune::PruneArgs),
-    RestoreTopic(restore_topic::RestoreTopicArgs),
 }
 
 impl StoreSubcommand {
@@ -24,7 +24,6 @@ impl StoreSubcommand {
             StoreSubcommand::Pause(pause) => pause.run().await,
             StoreSubcommand::Adopt(adopt) => adopt.run().await,
             StoreSubcommand::Prune(prune) => prune.run().await,
-            StoreSubcommand::RestoreTopic(restore) => restore.run().await,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The options and the connection that all `ottla store` commands have.
+//! The options and the connection that the commands for the cluster's own object store share.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub(in crate::commands) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A broker may list the directories of all topics before it responds.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(300);
 
@@ -31,17 +31,38 @@ pub(super) struct StoreArgs {
     connect: ConnectArgs,
 }
 
-pub(super) struct StoreSession<'a> {
-    args: &'a StoreArgs,
-    pub(super) client: Client,
+pub(in crate::commands) struct StoreSession {
+    pub(in crate::commands) client: Client,
     /// The brokers in service. There is at least one.
-    pub(super) brokers: Vec<NodeId>,
+    pub(in crate::commands) brokers: Vec<NodeId>,
     pub(super) fenced: Vec<NodeId>,
 }
 
 impl StoreArgs {
-    pub(super) async fn connect(&self) -> Result<StoreSession<'_>, CommandError> {
-        let mut config = self.connect.settings()?;
+    pub(super) async fn connect(&self) -> Result<StoreSession, CommandError> {
+        StoreSession::open(&self.connect).await
+    }
+
+    /// Asks for confirmation. Returns `false` in a dry run. `what` is the action: "pause the object store".
+    pub(super) fn proceeds(
+        &self,
+        session: &StoreSession,
+        what: &str,
+    ) -> Result<bool, CommandError> {
+        if self.dry_run {
+            message!("would {}", escaped(what));
+            return Ok(false);
+        }
+        self.confirm.ask_on_cluster(&session.client, what)?;
+        Ok(true)
+    }
+}
+
+impl StoreSession {
+    pub(in crate::commands) async fn open(
+        connect: &ConnectArgs,
+    ) -> Result<StoreSession, CommandError> {
+        let mut config = connect.settings()?;
         config.request_timeout = config.request_timeout.max(REQUEST_TIMEOUT_MIN);
         let client = open_client(config).await?;
         let (mut brokers, mut fenced) = (Vec::new(), Vec::new());
@@ -57,43 +78,30 @@ impl StoreArgs {
             return Err(CommandError::failed("no broker is in service"));
         }
         Ok(StoreSession {
-            args: self,
             client,
             brokers,
             fenced,
         })
     }
-}
 
-impl StoreSession<'_> {
     /// Sends a command that any broker can carry out. All go to the same broker, which runs one at a time.
-    pub(super) async fn send<T: DeserializeOwned>(
+    pub(in crate::commands) async fn send<T: DeserializeOwned>(
         &self,
         command: &StoreCommand,
     ) -> Result<T, CommandError> {
         self.send_to(self.brokers[0], command).await
     }
 
-    pub(super) async fn send_to<T: DeserializeOwned>(
+    pub(in crate::commands) async fn send_to<T: DeserializeOwned>(
         &self,
         node: NodeId,
         command: &StoreCommand,
     ) -> Result<T, CommandError> {
         send_command(&self.client, node, command).await
     }
-
-    /// Asks for confirmation. Returns `false` in a dry run. `what` is the action: "pause the object store".
-    pub(super) fn proceeds(&self, what: &str) -> Result<bool, CommandError> {
-        if self.args.dry_run {
-            message!("would {}", escaped(what));
-            return Ok(false);
-        }
-        self.args.confirm.ask_on_cluster(&self.client, what)?;
-        Ok(true)
-    }
 }
 
-pub(super) async fn send_command<T: DeserializeOwned>(
+pub(in crate::commands) async fn send_command<T: DeserializeOwned>(
     client: &Client,
     node: NodeId,
     command: &StoreCommand,
@@ -112,7 +120,7 @@ pub(super) async fn send_command<T: DeserializeOwned>(
 }
 
 /// Prints a plan. A closed output is an error, because the command has not done its work yet.
-pub(super) fn print_plan(lines: &[String]) -> Result<(), CommandError> {
+pub(in crate::commands) fn print_plan(lines: &[String]) -> Result<(), CommandError> {
     let lines: Vec<String> = lines.iter().map(|line| escaped(line)).collect();
     let mut output = Output::new();
     let printed = output.lines(&lines).and_then(|()| output.finish());
@@ -124,7 +132,10 @@ pub(super) fn print_plan(lines: &[String]) -> Result<(), CommandError> {
 }
 
 /// The error of a plan that loses records, unless the user has accepted that.
-pub(super) fn check_loss(has_loss: bool, is_accepted: bool) -> Result<(), CommandError> {
+pub(in crate::commands) fn check_loss(
+    has_loss: bool,
+    is_accepted: bool,
+) -> Result<(), CommandError> {
     if has_loss && !is_accepted {
         return Err(CommandError::failed(
             "nothing was changed: use --accept-loss to continue despite the loss that is shown above",

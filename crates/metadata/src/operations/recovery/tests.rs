@@ -40,6 +40,7 @@ fn force(
             last_entry: last_index.map(|index| (LeaderEpoch(1), index)),
         },
         surveyed: Vec::from_iter(last_index.map(|_| (NodeId(node), directory(node)))),
+        continuation: None,
     };
     let partitions = vec![chosen];
     match harness.execute(MetadataInput::ForceLeaders(ForceLeaders { partitions })) {

@@ -8,10 +8,10 @@ use ottla_protocol::extensions::jobs::{ID_PREFIX, forwarding_group};
 use ottla_protocol::extensions::store_command::RestoredPosition;
 use tokio::time::{Instant, sleep};
 
-use super::session::POLL_INTERVAL;
+use super::jobs::with_topic_id;
+use super::rest;
 use crate::commands::backup::manifest::BackedUpGroup;
-use crate::commands::restore::jobs::with_topic_id;
-use crate::commands::restore::rest;
+use crate::commands::store::session::POLL_INTERVAL;
 use crate::failure::CommandError;
 
 /// How long it may take until the coordinators know the new topic, and the paused jobs have left their groups.
@@ -55,7 +55,7 @@ impl TopicPositions {
             return Ok(());
         }
         rejections.push(
-            "to restore the topic without the offsets of its groups, use --skip-offsets".to_owned(),
+            "to restore the topic without the offsets of its groups, use --skip groups".to_owned(),
         );
         Err(CommandError::rejected(&rejections))
     }
@@ -90,7 +90,7 @@ impl TopicPositions {
             return Ok(());
         }
         Err(CommandError::Failed(format!(
-            "the topic is being restored, but some groups have no offsets: {}; set them with `ottla group reset-offsets`",
+            "the topic is being restored, but some groups have no offsets: {}; run the command again, or set them with `ottla group reset-offsets`",
             failures.join("; ")
         )))
     }

@@ -1,4 +1,4 @@
-//! `ottla store restore-topic`.
+//! `ottla restore --topic` without a file or URL. The brokers read their own object store, and this drives the steps.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,72 +15,48 @@ use ottla_protocol::extensions::store_report::RestoreProgress;
 use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::{Instant, sleep};
 
-use super::kept::{self, KeptName, parse_kept};
+use super::jobs::continue_tables;
 use super::positions::TopicPositions;
-use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, check_loss, print_plan};
-use crate::commands::restore::jobs::continue_tables;
+use crate::commands::store::kept::{self, KeptName, parse_kept};
+use crate::commands::store::session::{POLL_INTERVAL, StoreSession, check_loss, print_plan};
 use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::properties::{Property, parse_property};
 use crate::table;
-use crate::times::{TimeArg, parse_time};
 use crate::timestamps::format_timestamp;
 
 /// How long a restore that reports an error may make no progress before the command fails.
 const STALL_MAX: Duration = Duration::from_secs(15);
 
-/// Create a topic from its backup or its tiered segments in the object store
-///
-/// The topic may still exist, or may have been deleted. With --time, it is restored as it was before a mistake, such as a
-/// wrong retention. Deleted topics and earlier states stay for ottla.remote.delete.delay.ms, which is 24 hours by default.
-///
-/// The new topic has the same offsets and configs, except that retention.ms is turned off if it would delete restored
-/// records at once. If it has a backup and gets its former name, its groups and jobs get their positions back. Tiered
-/// segments are shared, whereas a backup is downloaded, and each partition serves clients only when it is complete.
 #[derive(Args, Debug)]
-#[command(after_help = "\
-Examples:
-  ottla store restore-topic orders                          after orders was deleted
-  ottla store restore-topic orders --as orders-restored     while a topic of that name exists
-  ottla store restore-topic orders --time -2h --as before   as it was two hours ago
-  ottla store restore-topic orders --dry-run                show which offsets would be restored")]
-pub(crate) struct RestoreTopicArgs {
-    /// The name of the topic in the object store
-    topic: String,
-
-    /// The new topic's name; by default, the same
-    #[arg(long = "as", value_name = "NAME")]
-    name: Option<String>,
-
+pub(super) struct OwnStoreArgs {
     /// Select the topic by its ID or by the name of its directory in the store, if its name is ambiguous or unknown
-    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = parse_topic_id)]
-    id: Option<TopicId>,
-
-    /// Restore the last round of backups that was complete at this time, such as 2026-11-23T10:00:00Z or -2h
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with = "kept", value_parser = parse_time)]
-    time: Option<TimeArg>,
-
-    /// Do not restore the offsets of groups and the positions of jobs
-    #[arg(long)]
-    skip_offsets: bool,
+    #[arg(long, value_name = "ID", conflicts_with_all = ["file", "list"], allow_hyphen_values = true, value_parser = parse_topic_id)]
+    pub(super) id: Option<TopicId>,
 
     /// Override a saved config; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
+    #[arg(short, long, value_name = "NAME=VALUE", conflicts_with_all = ["file", "list"], value_parser = parse_property)]
     config: Vec<Property>,
 
     /// Continue although objects are missing or damaged; a backup is then read in full first, and ends before the damage
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["file", "list"])]
     accept_loss: bool,
 
     /// Restore the earlier backups that were kept because partitions had lost records: the named ones, or else the one that
     /// reaches furthest in each partition
-    #[arg(long, value_name = "PARTITION:NUMBER,…", num_args = 0.., require_equals = true, value_delimiter = ',', value_parser = parse_kept)]
+    #[arg(long, value_name = "PARTITION:NUMBER,…", conflicts_with_all = ["file", "list", "time"], num_args = 0.., require_equals = true, value_delimiter = ',', value_parser = parse_kept)]
     kept: Option<Vec<KeptName>>,
+}
 
-    #[command(flatten)]
-    store: StoreArgs,
+/// A restore that the brokers have checked.
+pub(super) struct TopicRestore {
+    request: RestoreTopic,
+    plan: RestoredTopic,
+    /// The jobs that read a topic with the new name.
+    readers: Vec<Job>,
+    skips_groups: bool,
 }
 
 fn parse_topic_id(text: &str) -> Result<TopicId, String> {
@@ -89,78 +65,104 @@ fn parse_topic_id(text: &str) -> Result<TopicId, String> {
         .map_err(|_| "a topic ID has 22 characters, and the name of a directory has 32".to_owned())
 }
 
-impl RestoreTopicArgs {
-    pub(super) async fn run(self) -> Result<(), CommandError> {
-        let session = self.store.connect().await?;
-        let mut request = RestoreTopic {
-            topic: self.topic.clone(),
+impl OwnStoreArgs {
+    pub(super) fn request(&self, topic: &str, name: &str, time_ms: Option<i64>) -> RestoreTopic {
+        RestoreTopic {
+            topic: topic.to_owned(),
             id: self.id,
-            name: self.name.clone().unwrap_or_else(|| self.topic.clone()),
+            name: name.to_owned(),
             configs: self.config.clone(),
             accepts_loss: self.accept_loss,
             uses_kept: self.kept.as_ref().is_some_and(Vec::is_empty),
             kept: self.kept.clone().unwrap_or_default(),
-            time_ms: self.time.as_ref().map(|it| it.announced("--time")),
+            time_ms,
             dry_run: true,
-        };
-        let name = escaped(&request.name);
+        }
+    }
+}
+
+impl TopicRestore {
+    /// Prints the plan, and changes nothing.
+    pub(super) async fn plan(
+        session: &StoreSession,
+        request: RestoreTopic,
+        skips_groups: bool,
+    ) -> Result<TopicRestore, CommandError> {
         let plan: RestoredTopic = session
             .send(&StoreCommand::RestoreTopic(request.clone()))
             .await?;
         check_understood(&request, &plan)?;
-        let admin = session.client.admin();
-        let mut readers = admin.jobs().await?;
+        let mut readers = session.client.admin().jobs().await?;
         readers.retain(|it| it.kind != JobKind::Forward && *it.topic == *request.name);
-        let positions_of = |restored: &RestoredTopic| {
-            let wanted = if self.skip_offsets {
-                &[]
-            } else {
-                &restored.positions[..]
-            };
-            TopicPositions::new(self.name.as_ref().unwrap_or(&self.topic), wanted, &readers)
+        let restore = TopicRestore {
+            request,
+            plan,
+            readers,
+            skips_groups,
         };
-        let positions = positions_of(&plan);
+        let TopicRestore {
+            request,
+            plan,
+            readers,
+            ..
+        } = &restore;
         if plan.was_restored_before {
-            if !self.store.dry_run {
-                positions.commit(&session.client, true).await?;
-                wait_for_records(&session, &request.name, plan.partitions.len()).await?;
-            }
-            message!("topic {name} has already been restored");
-            return Ok(());
+            message!(
+                "topic {} has already been restored from this backup; to restore it once more, use --as",
+                escaped(&request.name)
+            );
+            return Ok(restore);
         }
-        let mut lines = plan_lines(&request, &plan, &positions);
+        let positions = restore.positions(plan);
+        let mut lines = plan_lines(request, plan, &positions);
         lines.extend(readers.iter().map(|it| reader_line(it, &positions)));
         print_plan(&lines)?;
         check_loss(
             plan.partitions.iter().any(|it| it.missing_segments > 0),
-            self.accept_loss,
+            request.accepts_loss,
         )?;
         positions.check(&session.client).await?;
-        if !session.proceeds(&format!(
-            "create topic {} from the object store",
-            request.name
-        ))? {
-            return Ok(());
+        Ok(restore)
+    }
+
+    /// Also completes what an interrupted run has begun.
+    pub(super) async fn execute(&self, session: &StoreSession) -> Result<(), CommandError> {
+        let (client, name) = (&session.client, &self.request.name);
+        if self.plan.was_restored_before {
+            self.positions(&self.plan).commit(client, true).await?;
+            return wait_for_records(session, name, self.plan.partitions.len()).await;
         }
-        for job in &readers {
-            admin.set_job_paused(&job.group(), true, false).await?;
+        for job in &self.readers {
+            client
+                .admin()
+                .set_job_paused(&job.group(), true, false)
+                .await?;
         }
-        continue_tables(&session.client, &readers).await?;
-        (request.id, request.dry_run) = (Some(plan.source_id), false);
-        let restored: RestoredTopic = session
-            .send(&StoreCommand::RestoreTopic(request.clone()))
-            .await?;
-        positions_of(&restored)
-            .commit(&session.client, false)
-            .await?;
+        continue_tables(client, &self.readers).await?;
+        let request = RestoreTopic {
+            id: Some(self.plan.source_id),
+            dry_run: false,
+            ..self.request.clone()
+        };
+        let restored: RestoredTopic = session.send(&StoreCommand::RestoreTopic(request)).await?;
+        self.positions(&restored).commit(client, false).await?;
         if restored.partitions.iter().any(|it| it.backup_ms.is_some()) {
-            wait_for_records(&session, &request.name, restored.partitions.len()).await?;
+            wait_for_records(session, name, restored.partitions.len()).await?;
         }
-        wait_for_leaders(&session, &request.name, restored.partitions.len()).await?;
-        continue_tables(&session.client, &readers).await?;
-        mark_restored(&session, &restored).await?;
-        message!("restored topic {name}");
+        wait_for_leaders(session, name, restored.partitions.len()).await?;
+        continue_tables(client, &self.readers).await?;
+        mark_restored(session, &restored).await?;
+        message!("restored topic {}", escaped(name));
         Ok(())
+    }
+
+    fn positions(&self, restored: &RestoredTopic) -> TopicPositions {
+        let wanted = if self.skips_groups {
+            &[]
+        } else {
+            &restored.positions[..]
+        };
+        TopicPositions::new(&self.request.name, wanted, &self.readers)
     }
 }
 
@@ -183,7 +185,7 @@ fn check_understood(request: &RestoreTopic, plan: &RestoredTopic) -> Result<(), 
 
 /// Allows `ottla store prune` to delete the kept backups that the new topic has in full.
 async fn mark_restored(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     restored: &RestoredTopic,
 ) -> Result<(), CommandError> {
     for (partition, found) in (0..).zip(&restored.partitions) {
@@ -333,7 +335,7 @@ fn backup_lines(plan: &RestoredTopic, round_ms: Option<i64>) -> Vec<String> {
 
 /// Waits until the leaders have loaded the backups of so many partitions.
 async fn wait_for_records(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     name: &str,
     partitions: usize,
 ) -> Result<(), CommandError> {
@@ -368,7 +370,7 @@ async fn wait_for_records(
         if let Some(error) = error.filter(|_| progressed_at.elapsed() > STALL_MAX) {
             return Err(CommandError::Failed(escaped(&format!(
                 "topic {name} is not complete: {error}. The brokers keep trying; if an object is damaged for good, \
-                 delete topic {name}, and restore it again with --accept-loss"
+                 continue with what is left: `ottla recover partition {name}`"
             ))));
         }
         sleep(POLL_INTERVAL).await;
@@ -376,7 +378,7 @@ async fn wait_for_records(
 }
 
 async fn wait_for_leaders(
-    session: &StoreSession<'_>,
+    session: &StoreSession,
     name: &str,
     partitions: usize,
 ) -> Result<(), CommandError> {
