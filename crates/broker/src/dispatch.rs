@@ -74,10 +74,6 @@ impl Dispatch {
 }
 
 impl RequestHandler for Dispatch {
-    fn is_standby(&self, listener: &str) -> bool {
-        self.broker.metadata_cache.is_standby_listener(listener)
-    }
-
     fn on_file_shortage(&self) {
         let directories = self.broker.storage.directories.clone();
         // This blocks: logs that are being written to have to be waited for.
@@ -98,8 +94,16 @@ impl RequestHandler for Dispatch {
             peer,
             header,
         };
-        if call.broker.was_unregistered() || self.is_standby(&peer.listener) {
+        if call.broker.was_unregistered() {
             return HandlerReply::Now(ResponseAction::CloseConnection);
+        }
+        if call
+            .broker
+            .metadata_cache
+            .is_standby_listener(&peer.listener)
+        {
+            peer.failures.send_elsewhere();
+            return cluster::api_versions::turn_away(&request);
         }
         // Its ACLs and users may be out of date. Its Metadata responses name only the other brokers.
         if call.broker.peers.is_out_of_touch() && !LEADS_ELSEWHERE.contains(&header.api.key) {

@@ -1,8 +1,11 @@
 //! Failovers, rejoins and switchovers between two Ottla clusters.
 
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
@@ -209,6 +212,19 @@ fn standby() {
     east.run("produce t --value one");
     west.link_to(&east, "--standby-listener sasl_plaintext");
     assert!(!connects());
+    // ApiVersions 5 from a client that expects broker 1 of cluster c.
+    let request = b"\0\0\0\x16\0\x12\0\x05\0\0\0\x01\xff\xff\0\x02a\x021\x02c\0\0\0\x01\0";
+    let mut socket =
+        TcpStream::connect(broker.bootstrap_with("SASL_PLAINTEXT")).expect("it listens");
+    let mut response = [0; 10];
+    socket
+        .write_all(request)
+        .and_then(|()| socket.read_exact(&mut response))
+        .expect("it responds");
+    assert_eq!(
+        response[8..],
+        ErrorCode::RebootstrapRequired.code().to_be_bytes()
+    );
     west.run("link promote dr --idle 100ms");
     assert!(connects());
 }

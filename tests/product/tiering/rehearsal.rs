@@ -6,7 +6,7 @@ use ottla_client::OffsetSpec;
 use ottla_platform::clock;
 use ottla_tests::s3::{MINIO, S3Server, URL};
 use ottla_tests::transactional::TestTransactionalProducer;
-use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
+use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Suite, Tool, standalone_cases};
 
 use super::backups::{COMPACTED, backup_files, group_offset, on_demand, run, start, table, write};
 use super::tiered_restore::{RESTORE, owner_of};
@@ -26,6 +26,8 @@ pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(
         suite;
         a_store_without_rounds_is_read_as_it_is_now,
+        a_resumed_restore_has_what_is_set_aside_and_what_is_only_tiered,
+        a_topic_is_restored_and_cloned_just_after_a_broker_has_died,
         a_restore_does_not_take_over_the_store_of_a_paused_cluster,
     );
 }
@@ -147,6 +149,58 @@ fn a_store_without_rounds_is_read_as_it_is_now() {
     TestTopic::existing(&target.bootstrap(), "plain").expect(0..30);
     TestTopic::existing(&target.bootstrap(), "tiered").expect(0..200);
     assert_eq!(group_offset(&target.bootstrap(), "app"), Some(7));
+}
+
+fn a_resumed_restore_has_what_is_set_aside_and_what_is_only_tiered() {
+    let store = DirectoryStore::new();
+    let original = start(on_demand(&store).with(DELAY, "3600000"));
+    let at = original.bootstrap();
+    TestTopic::create(&at, "gone.deleted", "-c retention.ms=-1").produce(0..30);
+    run(
+        &original,
+        "config alter topic gone.deleted --set ottla.mirror.set.aside=gone",
+    );
+    let tiered = TestTopic::create(
+        &at,
+        "tiered",
+        &format!("{TIERED} -c ottla.remote.backup=false"),
+    );
+    tiered.produce(0..250);
+    tiered.wait_for(OffsetSpec::EarliestLocal, 200);
+    run(&original, "store backup");
+    wait_for_checkpoints(&store);
+
+    let target = own_broker(BrokerKind::Ottla);
+    let restore = |options: &str| {
+        let line =
+            format!("restore --skip-config remote.storage.enable,ottla.remote.backup {options}");
+        ottla_line(&target, &line).arg(store.url()).succeed()
+    };
+    restore("--topic gone.deleted");
+    restore("--topic gone.deleted,tiered --resume --round now");
+    TestTopic::existing(&target.bootstrap(), "tiered").expect(0..200);
+    TestTopic::existing(&target.bootstrap(), "gone.deleted").expect(0..30);
+    ottla_line(&target, "produce gone.deleted --value x").fail();
+    run(&original, "restore --topic gone.deleted --as back");
+    run(&original, "produce back --value x");
+}
+
+fn a_topic_is_restored_and_cloned_just_after_a_broker_has_died() {
+    let store = DirectoryStore::new();
+    let mut cluster = ClusterProcesses::start(3, on_demand(&store)).expect("the cluster starts");
+    let brokers = cluster.brokers();
+    run(&brokers[0], "topic create t -p 6 -r 3");
+    write(&brokers[0].bootstrap(), "t", 0..50, "good");
+    run(&brokers[0], "store backup");
+    let expected = table(&brokers[0].bootstrap(), "t");
+    brokers[2].kill();
+    for (command, name) in [
+        ("restore --topic t --as", "restored"),
+        ("topic clone t", "cloned"),
+    ] {
+        run(&brokers[0], &format!("{command} {name}"));
+        assert_eq!(table(&brokers[0].bootstrap(), name), expected);
+    }
 }
 
 fn a_restore_does_not_take_over_the_store_of_a_paused_cluster() {

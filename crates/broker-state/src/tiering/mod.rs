@@ -20,6 +20,7 @@ mod checkpoint;
 mod commands;
 mod dependents;
 mod foundations;
+mod founders;
 mod ownership;
 mod proof;
 mod restorable;

@@ -47,6 +47,7 @@ pub struct ReadableTopic {
 
 impl StoredCluster {
     /// Reads the `wanted` topics, or all, as of the last round that was complete at a time. Without a time, it is the last round.
+    /// With `adds_newest`, a topic that is not in the round has its newest records, and otherwise none.
     ///
     /// # Errors
     /// The store has no such round or topic, lacks an object, or cannot be read.
@@ -54,6 +55,7 @@ impl StoredCluster {
         store: &Store,
         wanted: &[String],
         time_ms: Option<i64>,
+        adds_newest: bool,
         now_ms: i64,
     ) -> io::Result<StoredCluster> {
         let (image, rounds) = (read_metadata(store).await?, PastRound::list(store).await?);
@@ -82,7 +84,7 @@ impl StoredCluster {
             !is_internal(&it.name)
                 && is_wanted(&it.name)
                 && !names.contains(&*it.name)
-                && (time_ms.is_none() || wanted.is_empty())
+                && (adds_newest || wanted.is_empty())
         });
         let others = Vec::from_iter(others);
         names.extend(others.iter().map(|it| it.name.to_string()));
@@ -110,11 +112,7 @@ impl StoredCluster {
             .buffered(TOPICS_AT_ONCE)
             .try_collect()
             .await?;
-        let reads = Vec::from_iter(
-            others
-                .into_iter()
-                .map(|it| reader.newest(it, time_ms.is_none())),
-        );
+        let reads = Vec::from_iter(others.into_iter().map(|it| reader.newest(it, adds_newest)));
         topics.extend(
             stream::iter(reads)
                 .buffered(TOPICS_AT_ONCE)

@@ -17,6 +17,7 @@ use ottla_metadata::image::{
 };
 use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec, check_moved_keys};
 use ottla_network::server::ClientPeer;
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_protocol::extensions::store_command::{
     RestoreTopic, RestoredPartition, RestoredTopic, SourceState,
 };
@@ -241,6 +242,7 @@ async fn create(
             .map(|partition| partition.end)
             .collect(),
     };
+    broker.wait_for_founders().await;
     let creation = AlterStore::RestoreTopic {
         topic: spec,
         origin: Some(origin),
@@ -379,6 +381,10 @@ fn configs_for(
     let defaults =
         RestoreDefaults::of_one_topic(source.definition.defaults.clone(), &current.configs);
     let mut configs = source.definition.configs.clone();
+    // Under another name, records that a link had set aside are an ordinary topic.
+    if request.name != source.definition.name {
+        configs.remove(SET_ASIDE);
+    }
     configs.extend(
         source
             .is_tiered

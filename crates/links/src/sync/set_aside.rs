@@ -345,6 +345,7 @@ async fn create_clone(
             .collect(),
         clone_of: Some(clone_of),
     };
+    broker.wait_for_founders().await;
     let creating = broker.metadata.create_topics(CreateTopics {
         topics: vec![topic],
         validate_only: false,

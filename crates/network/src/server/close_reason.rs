@@ -87,7 +87,7 @@ impl CloseReason {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client learns of the new partitions of a topic")
             }
             CloseReason::SentElsewhere => {
-                tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client asks a broker that has a controller")
+                tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client asks another broker: this one is cut off, or is a standby")
             }
             CloseReason::Shutdown => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection: the broker is shutting down")

@@ -151,9 +151,6 @@ async fn accept(
                 continue;
             }
         };
-        if network.service.is_standby(&name) {
-            continue;
-        }
         let must_reject = !may_keep_connection(&socket);
         if std::mem::replace(&mut lacks_files, must_reject) != must_reject {
             log_file_shortage(must_reject, &name);

@@ -51,11 +51,6 @@ pub trait RequestHandler: Send + Sync + 'static {
         None
     }
 
-    /// Whether the listener with this name refuses connections now.
-    fn is_standby(&self, _listener: &str) -> bool {
-        false
-    }
-
     /// Why a client is not let in although its credentials are valid. The client is told.
     fn sign_in_rejection(&self, _: &ClientPeer) -> Option<String> {
         None

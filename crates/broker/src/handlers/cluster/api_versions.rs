@@ -7,12 +7,14 @@
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::MetadataImage;
+use ottla_network::server::{HandlerReply, ResponseAction};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::api::SERVED;
 use ottla_protocol::messages::api_versions_response::{
     self, ApiVersion, FinalizedFeatureKey, SupportedFeatureKey,
 };
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, StrBytes};
+use ottla_protocol::request::Request;
 
 use crate::features::SUPPORTED_FEATURES;
 
@@ -40,6 +42,20 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ApiVersionsRequest) -> R
         }
     };
     Access::open(Open::ToEverybody).now(ApiVersionsResponse(response))
+}
+
+/// For the listener of a standby. A Java client bootstraps again only if it is told to, or if all brokers fail at the same
+/// moment. It can be told to if it names the broker that it expects (KIP-1242).
+pub(crate) fn turn_away(request: &Request) -> HandlerReply {
+    match request {
+        Request::ApiVersions(request) if request.cluster_id.is_some() => {
+            HandlerReply::now(ApiVersionsResponse(
+                api_versions_response::ApiVersionsResponse::default()
+                    .with_error_code(ErrorCode::RebootstrapRequired.code()),
+            ))
+        }
+        _ => HandlerReply::Now(ResponseAction::CloseConnection),
+    }
 }
 
 fn check(

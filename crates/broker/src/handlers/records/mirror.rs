@@ -7,12 +7,12 @@ use ottla_protocol::ErrorCode;
 use ottla_storage::MirrorPhase;
 
 /// # Errors
-/// The partition is a mirror, is still being promoted, or has been set aside.
+/// The partition is a mirror, is still being promoted, or has been set aside and is not being restored.
 pub(super) fn check_writable(
     topic: &TopicImage,
     replica: &OpenReplica,
 ) -> Result<(), PartitionProduceError> {
-    if topic.is_set_aside() {
+    if topic.is_set_aside() && !replica.settings.is_restoring() {
         let message = "the topic is read-only, because it has records that a link has set aside: write to another topic";
         return Err(PartitionProduceError {
             message: Some(message.to_owned()),

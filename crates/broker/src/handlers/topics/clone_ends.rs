@@ -46,6 +46,9 @@ pub(super) fn check_and_create(
         let mut outcomes = if request.topics.is_empty() {
             Vec::new()
         } else {
+            if !request.validate_only {
+                broker.wait_for_founders().await;
+            }
             metadata.create_topics(request).await?
         };
         for (name, error) in errors {

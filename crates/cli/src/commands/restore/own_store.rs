@@ -108,7 +108,7 @@ impl TopicRestore {
         } = &restore;
         if plan.was_restored_before {
             message!(
-                "topic {} has already been restored from this backup; to restore it once more, use --as",
+                "topic {} has already been restored from this backup, and only groups without offsets get theirs now; to restore it once more, use --as",
                 escaped(&request.name)
             );
             return Ok(restore);

@@ -8,6 +8,7 @@ use ottla_client::Client;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::jobs::is_job_config;
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_security::secret::Secret;
 
 use super::own_store::{OwnStoreArgs, TopicRestore};
@@ -71,6 +72,10 @@ pub(crate) struct RestoreArgs {
     /// Continue an interrupted restore of the same backup
     #[arg(long, requires = "file")]
     resume: bool,
+
+    /// With --resume, the time of the round that an interrupted restore without --time has printed
+    #[arg(long, value_name = "TIME", requires = "resume", conflicts_with = "time", value_parser = parse_time)]
+    round: Option<TimeArg>,
 
     /// Restore only these topics, with their schemas and group offsets; a file or URL can also fill an empty topic
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
@@ -181,14 +186,16 @@ impl RestoreArgs {
         let store = match url {
             Some(url) => {
                 let time_ms = self.time.as_ref().map(|it| it.announced("--time"));
-                let store = StoreBackup::open(url, &self.topic, time_ms).await?;
+                let time_ms = time_ms.or_else(|| Some(self.round.as_ref()?.announced("--round")));
+                let store =
+                    StoreBackup::open(url, &self.topic, time_ms, self.time.is_none()).await?;
                 // The last round may no longer be the one with which the restore began.
-                if self.resume && time_ms.is_none() && !store.resume_option().is_empty() {
-                    return Err(CommandError::Usage("--resume needs --time, with the time of the round that the first run has printed".to_owned()));
+                if self.resume && time_ms.is_none() && store.round_time().is_some() {
+                    return Err(CommandError::Usage("--resume needs the time of the round that the first run has printed: give it as --time if that run had --time, and otherwise as --round".to_owned()));
                 }
                 Some(store)
             }
-            None if self.time.is_some() => {
+            None if self.time.is_some() || self.round.is_some() => {
                 return Err(CommandError::Usage(
                     "--time needs the URL of an object store, because a file has only one moment"
                         .to_owned(),
@@ -215,10 +222,13 @@ impl RestoreArgs {
             match unless_interrupted(Box::pin(plan.execute(&client, source))).await {
                 Err(CommandError::Failed(reason)) => {
                     let next = "the restore is not complete: repeat the command with --resume";
-                    let time = store
-                        .as_ref()
-                        .map(|it| it.resume_option())
-                        .unwrap_or_default();
+                    let option = if self.time.is_some() {
+                        "--time"
+                    } else {
+                        "--round"
+                    };
+                    let time = store.as_ref().and_then(|it| it.round_time());
+                    let time = time.map(|it| format!(" {option} {it}")).unwrap_or_default();
                     return Err(CommandError::failed(format!(
                         "{reason}\nottla: {next}{time}"
                     )));
@@ -396,6 +406,7 @@ impl RestoreArgs {
         }
         if let (Some(name), [topic]) = (&self.new_name, &mut manifest.topics[..]) {
             topic.name.clone_from(name);
+            topic.configs.remove(SET_ASIDE);
             // The groups consume the original topic, and are probably running.
             manifest.groups.clear();
             // Both topics would deliver the same records.

@@ -41,9 +41,12 @@ impl StoreBackup {
         url: &str,
         topics: &[String],
         time_ms: Option<i64>,
+        adds_newest: bool,
     ) -> Result<Arc<StoreBackup>, CommandError> {
         let now_ms = clock::system().now_ms();
-        let read = async { StoredCluster::read(&Store::open(url)?, topics, time_ms, now_ms).await };
+        let read = async {
+            StoredCluster::read(&Store::open(url)?, topics, time_ms, adds_newest, now_ms).await
+        };
         let cluster = Box::pin(read).await.map_err(|error| {
             CommandError::Failed(escaped(&format!(
                 "cannot restore from the object store: {error}"
@@ -73,13 +76,11 @@ impl StoreBackup {
         &self.manifest
     }
 
-    /// What selects the same round again, with a space before it.
-    pub(super) fn resume_option(&self) -> String {
-        let time = self
-            .cluster
+    /// The time that selects the same round again.
+    pub(super) fn round_time(&self) -> Option<String> {
+        self.cluster
             .round
-            .map(|it| format_timestamp_ms(it.completed_ms));
-        time.map(|it| format!(" --time {it}")).unwrap_or_default()
+            .map(|it| format_timestamp_ms(it.completed_ms))
     }
 
     pub(super) fn size_bytes(&self) -> u64 {
