@@ -41,7 +41,8 @@ impl Access {
         Access(())
     }
 
-    /// For the admin of a tenant, whose handler checks each item against what the tenant owns.
+    /// For the admin of a tenant, whose handler checks each item against what the tenant owns, and for users who ask about
+    /// their own password.
     pub(crate) fn of_tenant_admin() -> Access {
         Access(())
     }

@@ -165,6 +165,8 @@ pub struct Statuses {
     pub copies: CopyMeter,
     /// The parts of the memory budget that are short.
     pub memory: Mutex<Vec<MemoryShortage>>,
+    /// The previews that the console of this broker has shown.
+    pub previews: Arc<crate::previews::OpenPreviews>,
 }
 
 impl BrokerContext {

@@ -26,6 +26,7 @@
 //! - [`audit`] writes the audit log.
 //! - [`client_quotas`] measures how much of their quotas clients use.
 //! - [`tenants`] enforces the rates, connections and storage of tenants.
+//! - [`previews`] makes a confirmation in the console valid once.
 //! - [`telemetry`] receives the metrics that clients push.
 //! - [`loggers`] manages log levels.
 //!
@@ -55,6 +56,7 @@ pub mod metadata_runner;
 pub mod min_in_sync;
 pub mod partitions;
 pub mod preferred_leader;
+pub mod previews;
 pub mod producer_ids;
 pub mod purgatory;
 pub mod recovery;

@@ -1,71 +1,10 @@
-//! What a check has found, with what to do about it.
+//! Prints what checks have found.
 
-use serde::Serialize;
+pub(crate) use ottla_client::health::findings::{
+    CheckFinding, FindingSeverity, is_healthy, some_of, verdict,
+};
 
 use crate::escape::escaped;
-
-/// Names that a sentence lists; the JSON has all.
-const NAMES_SHOWN_MAX: usize = 5;
-
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum FindingSeverity {
-    /// Clients are affected now.
-    Critical,
-    /// One more fault will affect them.
-    Warning,
-    /// Worth knowing; no part of a verdict.
-    Note,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct CheckFinding {
-    pub(crate) severity: FindingSeverity,
-    /// A name for scripts, which stays when the words change.
-    pub(crate) check: &'static str,
-    pub(crate) reason: String,
-    /// The partitions or topics concerned.
-    pub(crate) affected: Vec<String>,
-    pub(crate) next_step: String,
-}
-
-impl FindingSeverity {
-    pub(crate) fn finding(
-        self,
-        check: &'static str,
-        reason: impl Into<String>,
-        next_step: impl Into<String>,
-    ) -> CheckFinding {
-        CheckFinding {
-            severity: self,
-            check,
-            reason: reason.into(),
-            affected: Vec::new(),
-            next_step: next_step.into(),
-        }
-    }
-}
-
-impl CheckFinding {
-    /// The finding about these names; `None` without any.
-    pub(crate) fn about(self, affected: Vec<String>) -> Option<CheckFinding> {
-        (!affected.is_empty()).then_some(CheckFinding { affected, ..self })
-    }
-}
-
-/// `healthy`, `degraded` or `critical`.
-pub(crate) fn verdict(findings: &[CheckFinding]) -> &'static str {
-    match findings.iter().map(|finding| finding.severity).min() {
-        Some(FindingSeverity::Critical) => "critical",
-        Some(FindingSeverity::Warning) => "degraded",
-        Some(FindingSeverity::Note) | None => "healthy",
-    }
-}
-
-pub(crate) fn is_healthy(findings: &[CheckFinding]) -> bool {
-    let is_note = |finding: &CheckFinding| finding.severity == FindingSeverity::Note;
-    findings.iter().all(is_note)
-}
 
 /// Two lines for each finding, the most severe first.
 pub(crate) fn lines(findings: &[CheckFinding]) -> Vec<String> {
@@ -90,36 +29,20 @@ pub(crate) fn lines(findings: &[CheckFinding]) -> Vec<String> {
     sorted.into_iter().flat_map(of_finding).collect()
 }
 
-/// For example `a, b, c, d, e and 3 more`.
-pub(crate) fn some_of(names: &[String]) -> String {
-    let (shown, more) = names.split_at(names.len().min(NAMES_SHOWN_MAX));
-    match more.len() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::FindingSeverity::{Critical, Note, Warning};
+    use super::FindingSeverity::{Critical, Warning};
     use super::*;
 
     #[test]
-    fn the_most_severe_finding_decides_and_comes_first() {
+    fn the_most_severe_finding_comes_first() {
         let names = (0..7).map(|number| format!("t-{number}")).collect();
-        let offline = Critical.finding("b", "no leader", "start\u{1b}it");
-        let mut findings = vec![Note.finding("a", "fine", "nothing")];
-        assert_eq!(
-            (verdict(&findings), is_healthy(&findings)),
-            ("healthy", true)
+        let mut findings = vec![Warning.finding("c", "slow", "wait")];
+        findings.extend(
+            Critical
+                .finding("b", "no leader", "start\u{1b}it")
+                .about(names),
         );
-        findings.push(Warning.finding("c", "slow", "wait"));
-        assert_eq!(
-            (verdict(&findings), is_healthy(&findings)),
-            ("degraded", false)
-        );
-        findings.extend(offline.about(names));
-        assert_eq!(verdict(&findings), "critical");
         assert_eq!(
             lines(&findings)[..2],
             [

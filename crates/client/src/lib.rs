@@ -53,6 +53,7 @@ pub mod config;
 pub mod connection;
 pub mod consumer;
 pub mod error;
+pub mod health;
 pub mod limits;
 pub mod membership;
 pub mod offsets;

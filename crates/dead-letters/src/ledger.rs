@@ -29,7 +29,7 @@ pub(crate) struct Ledger {
     /// That of the letters: the ledger has to last as long as they do.
     replication_factor: Option<i16>,
     /// The offset after the last entry that was read, of any group.
-    next_entry: Offset,
+    pub(crate) next_entry: Offset,
     /// The time of the entry that follows the last gap in the offsets.
     after_gap_ms: Option<i64>,
     /// The entries of letters that are older than this time may be lost.

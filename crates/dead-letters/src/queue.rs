@@ -126,6 +126,29 @@ impl DeadLetterQueue {
         })
     }
 
+    /// How far the ledger and the letters reach, for [`DeadLetterQueue::return_to`].
+    pub fn extent(&self) -> Vec<Offset> {
+        [self.ledger.next_entry]
+            .into_iter()
+            .chain(self.ends.iter().map(|it| it.1))
+            .collect()
+    }
+
+    /// Leaves out the letters that have arrived since. If any have been handled since, it changes nothing and returns false.
+    pub fn return_to(&mut self, extent: &[Offset]) -> bool {
+        let [next_entry, ends @ ..] = extent else {
+            return false;
+        };
+        let is_unchanged = *next_entry == self.ledger.next_entry && ends.len() == self.ends.len();
+        if is_unchanged {
+            self.ends
+                .iter_mut()
+                .zip(ends)
+                .for_each(|(own, end)| own.1 = own.1.min(*end));
+        }
+        is_unchanged
+    }
+
     pub fn state(&self, letter: &Letter) -> LetterState {
         self.ledger.state(letter)
     }

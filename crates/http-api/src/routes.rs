@@ -110,7 +110,9 @@ impl HttpRoutes {
         let body_memory = BodyMemory::new(broker.config.memory);
         let streamed_pages = Arc::<StreamedPages>::default();
         let (measured, pages) = (body_memory.clone(), Arc::clone(&streamed_pages));
+        let previews = Arc::clone(&broker.statuses.previews);
         broker.metrics.register_collector(move |page| {
+            page.sample("ottla_http_open_previews", previews.count());
             page.sample("ottla_http_body_bytes", measured.used_bytes());
             page.sample("ottla_http_streamed_pages", pages.count());
         });

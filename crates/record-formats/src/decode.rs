@@ -83,7 +83,7 @@ pub struct DecodedRecord<'a> {
     pub topic: &'a str,
     pub partition: i32,
     pub record: &'a Record,
-    formats: RecordFormats,
+    pub formats: RecordFormats,
     schemas: &'a dyn SchemaSource,
     parts: [OnceCell<DecodedPart<'a>>; 2],
 }

@@ -8,8 +8,8 @@ use crate::decode::{Content, DecodedRecord};
 
 pub const CSV_HEADING: &str = "topic,partition,offset,timestamp,key,value,headers\r\n";
 
-/// Appends one row. `time` is the record's timestamp as it is to be shown. Null is an empty cell.
-pub fn write_csv(decoded: &DecodedRecord<'_>, time: &str, out: &mut Vec<u8>) {
+/// Appends one row, with `more` cells at its end. `time` is the record's timestamp as it is to be shown. Null is an empty cell.
+pub fn write_csv(decoded: &DecodedRecord<'_>, time: &str, more: &[String], out: &mut Vec<u8>) {
     let headers = decoded.record.headers.iter().map(|it| {
         let text = |bytes| Content::of(bytes).text().unwrap_or_default().into_owned();
         format!(
@@ -28,10 +28,35 @@ pub fn write_csv(decoded: &DecodedRecord<'_>, time: &str, out: &mut Vec<u8>) {
         part(RecordPart::Value),
         Vec::from_iter(headers).join("\n").into(),
     ];
+    write_row(cells.into_iter().chain(more.iter().map(Cow::from)), out);
+}
+
+/// [`CSV_HEADING`] with further columns.
+pub fn csv_heading<'a>(more: impl Iterator<Item = &'a str>) -> String {
+    let mut cells = Vec::new();
+    let mut more = more.map(Cow::from).peekable();
+    if more.peek().is_none() {
+        return CSV_HEADING.to_owned();
+    }
+    write_row(more, &mut cells);
+    format!(
+        "{},{}",
+        CSV_HEADING.trim_end(),
+        String::from_utf8_lossy(&cells)
+    )
+}
+
+/// All text is quoted, so that a semicolon in it does not begin a cell where that is the separator.
+fn write_row<'a>(cells: impl Iterator<Item = Cow<'a, str>>, out: &mut Vec<u8>) {
     let mut writer = csv::WriterBuilder::new()
         .terminator(csv::Terminator::CRLF)
+        .quote_style(csv::QuoteStyle::NonNumeric)
         .from_writer(out);
-    let written = writer.write_record(cells.map(as_text).iter().map(|it| it.as_bytes()));
+    let written = writer.write_record(
+        Vec::from_iter(cells.map(as_text))
+            .iter()
+            .map(|it| it.as_bytes()),
+    );
     written.expect("a vector takes all");
 }
 

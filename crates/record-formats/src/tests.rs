@@ -279,10 +279,10 @@ fn an_envelope_is_read_as_it_was_written() {
 #[test]
 fn a_formula_stays_text_in_csv() {
     let (schemas, record) = (Schemas::default(), record(b"-5", b"=SUM(A1,\"x\")"));
-    let row = written(|out| write_csv(&decoded(&record, &schemas), "T", out));
+    let row = written(|out| write_csv(&decoded(&record, &schemas), "T", &["x;=1".to_owned()], out));
     assert_eq!(
         row,
-        "orders,3,42,T,-5,\"'=SUM(A1,\"\"x\"\")\",shop=north\r\n"
+        "\"orders\",3,42,\"T\",-5,\"'=SUM(A1,\"\"x\"\")\",\"shop=north\",\"x;=1\"\r\n"
     );
 }
 

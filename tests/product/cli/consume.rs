@@ -232,7 +232,7 @@ fn formats(broker: &BrokerProcess) {
     read("--key-format hex --value-format long --format %k:%s\\n")
         .expect_lines(&["00000001:-2", "61626364:=1+1"])
         .expect_error_text("at offset 1: the value is not decoded: the format int64 needs 8 bytes");
-    read("--csv").expect_text(",abcd,'=1+1,\r\n");
+    read("--csv").expect_text(",\"abcd\",\"'=1+1\",\"\"\r\n");
     read("--pretty").expect_text("  key: \\x00\\x00\\x00\\x01\n");
     ottla_line(broker, "produce typed --value-format int16")
         .stdin("1\n2\n40000\n")

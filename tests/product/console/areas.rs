@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use ottla_tests::dead_letters::FailingQueue;
 use ottla_tests::share_member::{ShareAnswer, ShareMember};
-use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, idle_member};
+use ottla_tests::transactional::TestTransactionalProducer;
+use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, client, idle_member};
 
 use crate::product::console::fixtures::{browse, ottla, secured, start};
 
@@ -59,6 +60,29 @@ pub(crate) fn records() {
         .with("ottla.console.cluster.name", "Production")
         .with("ottla.console.cluster.color", "red");
     browse("records", &[&start(settings)]);
+}
+
+pub(crate) fn incidents() {
+    let broker = start(secured().with_group_sessions(Duration::from_secs(900)));
+    ottla(&broker, "topic create aborted backlog").succeed();
+    ottla(&broker, "produce backlog")
+        .stdin("order\n".repeat(30))
+        .succeed();
+    // This waits for the coordinator.
+    ottla(
+        &broker,
+        "group reset-offsets first --topic aborted --to 0 --execute",
+    )
+    .succeed();
+    idle_member::join(&broker, "fresh", "backlog");
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime starts");
+    runtime.block_on(async {
+        let client = client::connect(&broker).await;
+        let mut producer = TestTransactionalProducer::begin(&client, "t", "aborted", 0).await;
+        producer.write(1, b"never sent").await;
+        producer.end(false).await;
+    });
+    browse("incidents", &[&broker]);
 }
 
 pub(crate) fn dead_letters() {

@@ -24,6 +24,7 @@ const IN_A_BROWSER: &[(&str, fn())] = &[
     ("pages_show_what_the_cluster_has", areas::pages),
     ("records_are_searched_and_decoded", areas::messages),
     ("records_are_produced_followed_and_exported", areas::records),
+    ("pages_are_complete_and_previews_are_the_plan", areas::incidents),
     ("jobs_show_why_they_wait_and_are_paused", areas::jobs),
     ("dead_letters_are_redriven_and_discarded", areas::dead_letters),
     ("charts_have_a_line_for_each_broker", areas::charts),

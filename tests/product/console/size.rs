@@ -17,7 +17,7 @@ const RUNS: usize = 5;
 
 /// With the rows that each has, if that is known.
 const PAGES: &[(&str, Option<usize>)] = &[
-    ("/ui/", Some(1)),
+    ("/ui/", None),
     ("/ui/brokers/1", Some(100)),
     ("/ui/topics", Some(100)),
     ("/ui/topics?sort=partitions&order=descending", Some(100)),

@@ -87,7 +87,9 @@ impl<'a> RouteRule<'a> {
     fn problems(&self, http: &RegistryClient) -> Vec<String> {
         let mut problems = Vec::new();
         let (anonymous, ann) = (self.send(http), self.send(&http.with(ANN)));
-        if anonymous.status != 401 && !anonymous.head.contains("location: /ui/sign-in") {
+        let asks_to_sign_in = anonymous.head.contains("location: /ui/sign-in")
+            || anonymous.status == 403 && anonymous.body.contains("You must sign in");
+        if anonymous.status != 401 && !asks_to_sign_in {
             problems.push(format!("an anonymous client gets {}", anonymous.status));
         }
         let is_expected = match self.rule {

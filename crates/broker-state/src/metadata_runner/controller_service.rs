@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use ottla_metadata::machine::{MetadataInput, MetadataReply, MetadataStateMachine};
-use ottla_network::metrics::{HistoryPoints, HistoryQuery, Metrics};
+use ottla_network::metrics::{HistoryPoints, HistoryQuery, LargestValues, Metrics};
 use ottla_protocol::{NodeId, Offset};
 use ottla_replication::cluster::Cluster;
 use ottla_replication::transport::{
@@ -38,6 +38,10 @@ pub(crate) enum ControllerRequest {
     DescribeLoad,
     /// A broker asks another for the points of its charts.
     DescribeHistory(HistoryQuery),
+    /// A broker asks another for the largest values of these metrics, for the first page of the console.
+    DescribeLargest(Vec<String>),
+    /// The console has received the confirmation of a preview that another broker has shown.
+    ClosePreview(u64),
     /// A group coordinator asks the leader of partitions, for the lag metrics.
     ProbeLogs(Vec<LogProbe>),
     /// A broker with jobs asks for the wall clock of another.
@@ -90,9 +94,14 @@ impl PeerRequestHandler for ControllerService {
                 return answer.boxed();
             }
             Ok(ControllerRequest::DescribeHistory(query)) => {
-                let points = serde_json::to_vec(&self.metrics.history.lock().query(&query));
-                let answer = points.map(Bytes::from).map_err(|_| PeerError::Malformed);
-                return std::future::ready(answer).boxed();
+                return answered(&self.metrics.history.lock().query(&query));
+            }
+            Ok(ControllerRequest::DescribeLargest(metrics)) => {
+                return answered(&self.metrics.history.lock().largest(&metrics));
+            }
+            Ok(ControllerRequest::ClosePreview(ticket)) => {
+                let broker = self.load_reporter.broker();
+                return answered(&broker.is_some_and(|it| it.statuses.previews.close(ticket)));
             }
             Ok(ControllerRequest::ReadClock) => {
                 let now_ms = self
@@ -183,6 +192,25 @@ impl BrokerContext {
         )
         .await
     }
+
+    /// The largest values of these metrics on a broker; `None` if it cannot be asked.
+    pub async fn largest_of(
+        &self,
+        node: NodeId,
+        metrics: &[String],
+        wait_max: Duration,
+    ) -> Option<Vec<LargestValues>> {
+        if node == self.node_id {
+            return Some(self.metrics.history.lock().largest(metrics));
+        }
+        let request = ControllerRequest::DescribeLargest(metrics.to_vec());
+        ask_peer(&self.peers, node, &request, wait_max).await
+    }
+}
+
+fn answered(answer: &impl Serialize) -> ResponseFuture {
+    let encoded = serde_json::to_vec(answer).map(Bytes::from);
+    std::future::ready(encoded.map_err(|_| PeerError::Malformed)).boxed()
 }
 
 /// Returns `None` if the other broker fails or does not respond in time. A slow broker gets more than `wait_max`.

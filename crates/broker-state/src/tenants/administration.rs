@@ -55,6 +55,24 @@ impl RequestContext<'_> {
         )
     }
 
+    /// Like [`Self::authorize_administration`], but a request that concerns only the client's own password needs no permission.
+    pub fn authorize_passwords(
+        &self,
+        operation: Operation,
+        is_own: bool,
+    ) -> (Access, Result<AdminReach, MetadataError>) {
+        if is_own && !self.has_right(operation, AclResource::Cluster) {
+            (
+                Access::of_tenant_admin(),
+                Ok(AdminReach::Tenants(
+                    self.broker.security.authorizer.tenant_scope(self.peer),
+                )),
+            )
+        } else {
+            self.authorize_administration(operation)
+        }
+    }
+
     /// Whether the client is this user itself, and does not act for it with a delegation token.
     pub fn is_own_user(&self, user: &str) -> bool {
         self.peer.may_delegate && self.peer.principal == Principal::user(user)

@@ -161,7 +161,7 @@ impl Admin<'_> {
         &self,
         groups: &[&str],
     ) -> Vec<Result<GroupDescription, ClientError>> {
-        let described = groups.iter().map(|group| self.describe_group(group));
+        let described = (0..groups.len()).map(|index| self.describe_group(groups[index]));
         futures::stream::iter(described)
             .buffered(GROUPS_IN_FLIGHT_MAX)
             .collect()

@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use ottla_platform::seed::secret_bytes;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
+use ottla_protocol::messages::describe_user_scram_credentials_request::UserName;
 use ottla_protocol::messages::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
 };
@@ -51,7 +53,44 @@ impl Admin<'_> {
     /// All users, sorted by name.
     pub async fn describe_scram_users(&self) -> Result<Vec<ScramUser>, ClientError> {
         // No names mean all. With null, Apache Kafka gives no answer to whoever may not see them.
-        let build = |_| DescribeUserScramCredentialsRequest::default().with_users(Some(vec![]));
+        self.describe_named_users(Vec::new()).await
+    }
+
+    /// Users may describe themselves without a permission.
+    pub async fn describe_scram_user(&self, name: &str) -> Result<Option<ScramUser>, ClientError> {
+        match self
+            .describe_named_users(vec![UserName::default().with_name(str_bytes(name))])
+            .await
+        {
+            Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => Ok(None),
+            users => Ok(users?.pop()),
+        }
+    }
+
+    /// It sets the password for all mechanisms that the user has, because an old password for another one would stay valid.
+    pub async fn change_password(
+        &self,
+        user: &ScramUser,
+        password: &PasswordChange,
+    ) -> Result<(), ClientError> {
+        let alteration = |mechanism: &ScramMechanism| ScramAlteration {
+            user: user.name.clone(),
+            mechanism: *mechanism,
+            password: password.clone(),
+        };
+        let alterations = Vec::from_iter(user.mechanisms.keys().map(alteration));
+        self.alter_scram_users(&alterations)
+            .await?
+            .into_values()
+            .collect()
+    }
+
+    async fn describe_named_users(
+        &self,
+        names: Vec<UserName>,
+    ) -> Result<Vec<ScramUser>, ClientError> {
+        let build =
+            |_| DescribeUserScramCredentialsRequest::default().with_users(Some(names.clone()));
         let attempt = |_| async {
             let response = self.client.send_to_any_node(build).await?;
             let message = response.error_message.as_ref();

@@ -101,6 +101,25 @@ impl TotalLag {
     }
 }
 
+/// Adds the other partitions of the topics that these belong to.
+pub(super) async fn add_other_partitions(
+    client: &Client,
+    partitions: &mut BTreeSet<TopicPartition>,
+) -> Result<(), ClientError> {
+    let topics: BTreeSet<_> = partitions.iter().map(|one| one.topic.clone()).collect();
+    for topic in topics {
+        let described = match client.admin().describe_topic(&topic).await {
+            Ok(described) => described,
+            // Offsets of a deleted topic may still be there.
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
+            Err(error) => return Err(error),
+        };
+        let numbers = (0..).take(described.partitions.len());
+        partitions.extend(numbers.map(|number| TopicPartition::new(topic.clone(), number)));
+    }
+    Ok(())
+}
+
 /// The positions in all partitions of the topics that the group reads: those in which it has committed an offset, and
 /// those that are assigned to its members.
 pub async fn positions(
@@ -115,17 +134,7 @@ pub async fn positions(
         .flat_map(|member| &member.assigned);
     let mut partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(assigned).cloned().collect();
-    let topics: BTreeSet<_> = partitions.iter().map(|one| one.topic.clone()).collect();
-    for topic in topics {
-        let described = match client.admin().describe_topic(&topic).await {
-            Ok(described) => described,
-            // Offsets of a deleted topic may still be there.
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
-            Err(error) => return Err(error),
-        };
-        let numbers = (0..).take(described.partitions.len());
-        partitions.extend(numbers.map(|number| TopicPartition::new(topic.clone(), number)));
-    }
+    add_other_partitions(client, &mut partitions).await?;
     let ends = lookup_offsets(client, &partitions, OffsetSpec::Latest).await;
     let is_behind = |it: &&TopicPartition| {
         let end = ends.get(it).and_then(|end| Some(end.as_ref().ok()?.offset));

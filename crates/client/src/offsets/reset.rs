@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::{ErrorCode, Offset};
 
-use super::positions::{committed, is_share, lookup_offsets};
+use super::positions::{add_other_partitions, committed, is_share, lookup_offsets};
 use super::target::{PartitionOffsets, ResetTarget};
 use crate::admin::{CommittedOffset, ShareOffset};
 use crate::client::PerPartition;
@@ -79,6 +79,18 @@ impl<'a> OffsetReset<'a> {
 
     pub fn committed_partitions(&self) -> BTreeSet<TopicPartition> {
         self.committed.keys().cloned().collect()
+    }
+
+    /// All partitions of the topics in which the group has offsets. Only a committed offset can be shifted.
+    pub async fn partitions_of_its_topics(
+        &self,
+        target: &ResetTarget,
+    ) -> Result<BTreeSet<TopicPartition>, ClientError> {
+        let mut partitions = self.committed_partitions();
+        if !matches!(target, ResetTarget::ShiftBy(_) | ResetTarget::Listed(_)) {
+            add_other_partitions(self.client, &mut partitions).await?;
+        }
+        Ok(partitions)
     }
 
     pub async fn plan(

@@ -24,7 +24,7 @@ pub enum ResetTarget {
 
 /// Parses the value of `--to`.
 pub fn parse_to(text: &str) -> Result<ResetTarget, String> {
-    match text {
+    match &*text.to_ascii_lowercase() {
         "earliest" => return Ok(ResetTarget::Earliest),
         "latest" => return Ok(ResetTarget::Latest),
         _ => {}

@@ -34,6 +34,7 @@ pub fn format_seconds(seconds: f64) -> String {
         ..120.0 => format!("{seconds:.0} s"),
         ..7_200.0 => format!("{:.0} min", seconds / 60.0),
         ..172_800.0 => format!("{:.1} h", seconds / 3_600.0),
+        ..864_000.0 => format!("{} days", (seconds / 8_640.0).round() / 10.0),
         _ => format!("{:.0} days", seconds / 86_400.0),
     }
 }

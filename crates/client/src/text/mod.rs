@@ -2,6 +2,7 @@
 
 pub mod durations;
 pub mod escape;
+pub mod principals;
 pub mod quantities;
 pub mod tenant_limits;
 pub mod timestamps;

@@ -10,7 +10,7 @@ const DAY_MS: i64 = 86_400_000;
 const CALENDAR_CYCLE_MS: i64 = 146_097 * DAY_MS;
 
 /// A time in March 1973. Smaller numbers are probably meant as seconds or as offsets.
-const NUMBER_MIN: i64 = 100_000_000_000;
+pub const NUMBER_MIN: i64 = 100_000_000_000;
 
 /// Parses a time as milliseconds since the epoch, given the current time.
 pub fn parse_timestamp(text: &str, now_ms: i64) -> Result<i64, String> {
@@ -90,6 +90,7 @@ pub fn format_timestamp(ms: i64) -> String {
 fn calendar_time(text: &str) -> Option<i64> {
     // chrono would read 23-11-26 as a day of the year 23.
     text.find('-').filter(|year_digits| *year_digits == 4)?;
+    let text = text.strip_suffix("UTC").map_or(text, str::trim_end);
     let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
     let text = format!("{date} {time}");
     ["%F %T%.f", "%F %R"].into_iter().find_map(|format| {

@@ -30,6 +30,11 @@ impl PageError {
         PageError::new(StatusCode::BAD_REQUEST, message)
     }
 
+    /// For a message that was written for the command line.
+    pub(super) fn sentence(message: impl ToString) -> PageError {
+        PageError::invalid(super::text::sentence(&message.to_string()))
+    }
+
     /// The same for what does not exist and what is hidden, so that names do not leak.
     pub(super) fn not_found(kind: &str, name: &str) -> PageError {
         let message = format!(

@@ -62,11 +62,11 @@ fn partitions<'a>(
         .flat_map(|it| partitions_of(it))
 }
 
-/// `None` if no partition's lag is known.
+/// `None` if nothing is known of any partition.
 pub(super) fn total_of(positions: &[GroupPosition]) -> Option<TotalLag> {
     positions
         .iter()
-        .any(|it| it.lag().is_some())
+        .any(|it| it.lag().is_some() || it.uncommitted_records() > Some(0))
         .then(|| TotalLag::of(positions))
 }
 
@@ -74,6 +74,7 @@ pub(super) fn total_of(positions: &[GroupPosition]) -> Option<TotalLag> {
 pub(super) fn total_markup(total: Option<TotalLag>) -> Markup {
     html! {
         @match total {
+            Some(total @ TotalLag { records: 0, unknown_partitions: 0, uncommitted_records: 1.., .. }) => span title=[total.omissions()] { "up to " (number(total.uncommitted_records)) },
             Some(total) => span title=[total.omissions()] { @if total.is_partial() { "at least " } (number(total.records)) },
             None => (DASH),
         }

@@ -136,7 +136,7 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
             @if let Some(name) = &settings.cluster_name {
                 p class={ "cluster-name " (settings.cluster_color) } { (shown(name)) }
             }
-            form.find role="search" action=(paths::TOPICS) {
+            form.find role="search" aria-label="Topics" action=(paths::TOPICS) {
                 input type="search" name="q" placeholder="Find a topic" aria-label="Find a topic" autocomplete="off";
             }
             nav aria-label="Sections" {
@@ -150,6 +150,9 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
             .account {
                 @if visit.is_signed_in() {
                     span.who title=(shown(&caller.peer.principal.to_string())) { (shown(&caller.peer.principal.name)) }
+                    @if caller.method == Some("Session") {
+                        a.password href=(paths::action_on("change-password", &caller.peer.principal.name)) { "Password" }
+                    }
                     @if matches!(caller.method, Some("Session" | OPEN_ID_METHOD)) {
                         form method="post" action=(session::SIGN_OUT) { button.small { "Sign out" } }
                     }

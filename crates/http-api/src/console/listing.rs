@@ -116,7 +116,7 @@ impl<'a, T> Listing<'a, T> {
             .any(|(name, it)| is_filter(name) && !it.is_empty());
         html! {
             section.card {
-                form.toolbar role="search" action=(self.visit.head.uri.path()) {
+                form.toolbar role="search" aria-label=(format!("List of {noun}s")) action=(self.visit.head.uri.path()) {
                     input type="search" name="q" value=(query.get("q")) placeholder=(label) aria-label=(label)
                         aria-keyshortcuts="/" autocomplete="off" spellcheck="false";
                     @for name in ["sort", "order"] {
@@ -164,7 +164,7 @@ impl<'a, T> Listing<'a, T> {
                     a href=(self.visit.link_with(&[("sort", &column.key()), ("order", order), ("page", "")])) {
                         (column.label)
                     }
-                } @else { (column.label) }
+                } @else if column.label.is_empty() { span.unseen { "Actions" } } @else { (column.label) }
             }
         }
     }

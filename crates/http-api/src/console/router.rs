@@ -134,6 +134,9 @@ pub(crate) async fn respond(
         });
         let Ok(response) = ROUTER.clone().call(request).await;
         response
+    } else if request.method() == Method::POST {
+        let (head, body) = request.into_parts();
+        session::ask_to_send_again(&services, &head.uri, body).await
     } else {
         session::ask_to_sign_in(request.uri())
     };
@@ -149,8 +152,12 @@ async fn serve(request: Request, handler: PageHandler) -> Response<Body> {
     let answering = async {
         if visit.is_change() {
             if !visit.may_make_changes() {
-                let message = "You must sign in to make changes.";
-                return Err(PageError::new(StatusCode::FORBIDDEN, message));
+                return Ok(session::ask_to_send_again(
+                    &visit.admission.services,
+                    &visit.head.uri,
+                    body,
+                )
+                .await);
             }
             visit.read_form(body).await?;
         }

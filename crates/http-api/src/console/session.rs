@@ -12,7 +12,7 @@ use super::cookies::ConsoleCookie;
 use super::error::PageError;
 use super::layout::{brand, document, html_response, redirect};
 use super::shell_command::ShellCommand;
-use super::visit::FormFields;
+use super::visit::{FormFields, SMALL_FORM_BYTES_MAX};
 use super::{paths, single_sign_on, widgets};
 use crate::routes::HttpServices;
 
@@ -80,6 +80,37 @@ pub(super) fn ask_to_sign_in(next: &Uri) -> Response<Body> {
     redirect(&sign_in_link(next))
 }
 
+/// For a change that arrives without a session. The page keeps what was typed, except for passwords.
+pub(super) async fn ask_to_send_again(
+    services: &HttpServices,
+    target: &Uri,
+    body: Body,
+) -> Response<Body> {
+    let form = FormFields::read(services, body, SMALL_FORM_BYTES_MAX).await;
+    let body = html! {
+        main.sign-in #content {
+            (brand())
+            .card.padded {
+                h1 { "Nothing was changed" }
+                (widgets::problem("You must sign in to make changes. If you were signed in, your session has ended."))
+                p.buttons { a.button.primary href=(SIGN_IN) target="_blank" { "Sign in in a new tab" } }
+                @if let Ok(form) = form {
+                    form method="post" action=(target.path_and_query().map_or("", |it| it.as_str())) {
+                        p { "This page keeps what you have entered. When you have signed in, send it again." }
+                        @for (name, value) in form.0.iter().filter(|it| !it.0.ends_with("password")) { input type="hidden" name=(name) value=(value); }
+                        button { "Send again" }
+                    }
+                } @else {
+                    p { "When you have signed in, reload this page to send what you have entered again." }
+                }
+            }
+        }
+    };
+    let mut response = html_response(document("Sign in", &[], body));
+    *response.status_mut() = StatusCode::FORBIDDEN;
+    response
+}
+
 /// A user who has come from an identity provider goes on to sign out there.
 pub(super) fn sign_out(
     services: &HttpServices,
@@ -104,8 +135,13 @@ pub(super) async fn sign_in(
     let (mut form, mut problem) = (FormFields::default(), None);
     if head.method == Method::POST {
         let begun = async {
-            form = FormFields::read(services, body).await?;
-            begin(services, connection, &form).await
+            form = FormFields::read(services, body, SMALL_FORM_BYTES_MAX).await?;
+            begin(
+                services,
+                connection,
+                (form.get("user"), form.get("password")),
+            )
+            .await
         };
         match begun.await {
             Ok(token) => return with_cookie(services, connection, Some(&token), redirect(next)),
@@ -123,6 +159,7 @@ pub(super) async fn sign_in(
             (brand())
             .card.padded {
                 h1 { "Sign in" }
+                @if let Some(done) = super::actions::done_message(query.get(paths::DONE)) { p.notice.good role="status" { (done) } }
                 @if let Some(problem) = &problem { (widgets::problem(&problem.message)) }
                 @if services.sign_in.lacks_certificate(connection) {
                     (widgets::problem(&SignInRejection::NoCertificate.to_string()))
@@ -155,12 +192,12 @@ pub(super) fn page_after_sign_in(query: &FormFields) -> &str {
 }
 
 /// Returns the token.
-async fn begin(
+pub(super) async fn begin(
     services: &HttpServices,
     connection: &HttpConnection,
-    form: &FormFields,
+    (user, password): (&str, &str),
 ) -> Result<String, PageError> {
-    let login = PlainLogin::new(form.get("user"), form.get("password"));
+    let login = PlainLogin::new(user, password);
     let login = login.map_err(|_| PageError::invalid("Enter a user name and a password."))?;
     let image = services.broker.metadata_cache.current();
     let secret = image.cluster_secret().ok_or_else(|| {

@@ -33,6 +33,13 @@ fn cut(text: &str, characters_max: usize, escape: impl Fn(&str) -> String) -> St
     }
 }
 
+/// With a capital letter and a full stop.
+pub(super) fn sentence(text: &str) -> String {
+    let mut characters = text.trim_end_matches('.').chars();
+    let first = characters.next().map(|it| it.to_ascii_uppercase());
+    first.into_iter().chain(characters).chain(['.']).collect()
+}
+
 /// With commas between the thousands.
 pub(super) fn number(value: impl TryInto<i64>) -> String {
     let value = value.try_into().unwrap_or(i64::MAX);

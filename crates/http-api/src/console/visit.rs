@@ -20,7 +20,10 @@ use super::error::PageError;
 use super::paths;
 use crate::routes::{Admission, HttpServices};
 
-const FORM_BYTES_MAX: usize = 64 << 10;
+/// It holds a record or a schema of 1 MiB, whose bytes the browser may send as three each.
+const FORM_BYTES_MAX: usize = 4 << 20;
+/// For a visitor who may not make changes.
+pub(super) const SMALL_FORM_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct PageRequest {
     pub(super) admission: Admission,
@@ -56,7 +59,7 @@ impl PageRequest {
     }
 
     pub(super) async fn read_form(&mut self, body: Body) -> Result<(), PageError> {
-        self.form = FormFields::read(&self.admission.services, body).await?;
+        self.form = FormFields::read(&self.admission.services, body, FORM_BYTES_MAX).await?;
         Ok(())
     }
 
@@ -83,6 +86,10 @@ impl PageRequest {
 
     pub(super) fn is_signed_in(&self) -> bool {
         self.admission.caller.method.is_some()
+    }
+
+    pub(super) fn is_user(&self, name: &str) -> bool {
+        self.is_signed_in() && self.admission.caller.peer.principal.name == name
     }
 
     /// Without a sign-in, only a browser on the machine of a cluster that has neither users nor ACLs can make changes. Such a
@@ -163,11 +170,15 @@ impl FormFields {
         FormFields(form_urlencoded::parse(text).into_owned().collect())
     }
 
-    pub(super) async fn read(services: &HttpServices, body: Body) -> Result<FormFields, PageError> {
-        let body = Body::new(Limited::new(body, FORM_BYTES_MAX));
+    pub(super) async fn read(
+        services: &HttpServices,
+        body: Body,
+        bytes_max: usize,
+    ) -> Result<FormFields, PageError> {
+        let body = Body::new(Limited::new(body, bytes_max));
         let read = services.body_memory.read(body).await.map_err(|_| {
             let message =
-                format!("The form data was not fully received, or exceeds {FORM_BYTES_MAX} bytes.");
+                format!("The form data was not fully received, or exceeds {bytes_max} bytes. Nothing was changed.");
             PageError::new(StatusCode::BAD_REQUEST, message)
         })?;
         Ok(FormFields::parse(&read.bytes))

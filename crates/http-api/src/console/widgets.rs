@@ -61,6 +61,11 @@ pub(super) fn problem(message: &str) -> Markup {
     html! { p.notice.bad role="alert" { (shown_message(message)) } }
 }
 
+/// A message of the command line, with its commands as code.
+pub(super) fn with_code(message: &str) -> Markup {
+    html! { @for (index, part) in shown_message(message).split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } }
+}
+
 pub(super) fn warning(message: &str) -> Markup {
     html! { p.notice.warning { (message) } }
 }

@@ -443,6 +443,10 @@ const HTTP: &[MetricDefinition] = &[
         "Per-topic and per-group time series kept for the console's charts (limit 1,000).",
     ),
     gauge(
+        "ottla_http_open_previews",
+        "Previews of the console that can still be confirmed (limit 10,000).",
+    ),
+    gauge(
         "ottla_http_streamed_pages",
         "Console searches and dead-letter pages in progress (limit 8).",
     ),

@@ -1,7 +1,7 @@
 //! What some metrics were in the last hour, day and week, for charts. It is kept in memory only.
 //!
 //! It is read from the page of metrics, so a chart shows what Prometheus would. A series is a metric with its labels
-//! summed up, or with all but the first; a counter becomes its rate.
+//! summed up, or with all but its group and its topic; a counter becomes its rate.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,6 +11,8 @@ pub const SAMPLE_INTERVAL_MS: i64 = 10_000;
 /// Series of single topics and groups: 4 KiB each.
 const NAMED_SERIES_MAX: usize = 1000;
 const NAME_BYTES_MAX: usize = 256;
+const LARGEST_MAX: usize = 100;
+const OMITTED_TOPICS: usize = 0;
 
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Combined {
@@ -18,10 +20,11 @@ enum Combined {
     Largest,
 }
 
-/// Each metric with how its samples are combined, whether it is a counter, and whether each value of its first label
-/// has a series too.
+/// Each metric with how its samples are combined, whether it is a counter, and whether each topic, or each topic of
+/// each group, has a series too.
 #[rustfmt::skip]
 const RECORDED: &[(&str, Combined, bool, bool)] = &[
+    ("ottla_topic_omitted_topics", Combined::Sum, false, false),
     ("ottla_request_bytes_total", Combined::Sum, true, false),
     ("ottla_response_bytes_total", Combined::Sum, true, false),
     ("ottla_requests_total", Combined::Sum, true, false),
@@ -54,6 +57,8 @@ pub struct HistoryQuery {
     pub metrics: Vec<String>,
     /// A topic or a group; `None` for the whole broker.
     pub name: Option<String>,
+    /// If it is given, the other topics of the group are left out.
+    pub topics: Option<Vec<String>>,
     pub span: HistorySpan,
     pub end_ms: i64,
 }
@@ -61,17 +66,25 @@ pub struct HistoryQuery {
 /// The oldest first; `None` where nothing was measured.
 pub type HistoryPoints = Vec<Option<f32>>;
 
-/// The index in [`RECORDED`], and the topic or group.
-type SeriesKey = (usize, Option<String>);
+/// A topic and an empty text, or a group and one of its topics.
+pub type SeriesName = (String, String);
+
+/// The newest values of a metric, the largest first. That without a name is the total.
+pub type LargestValues = Vec<(Option<SeriesName>, f64)>;
+
+/// The index in [`RECORDED`], and the name.
+type SeriesKey = (usize, Option<SeriesName>);
 
 #[derive(Default)]
 pub struct MetricHistory {
     series: BTreeMap<SeriesKey, [PointRing; 3]>,
     /// The last page's time and values.
     before: Option<(i64, BTreeMap<SeriesKey, f64>)>,
+    /// By the index in [`RECORDED`].
+    largest: BTreeMap<usize, LargestValues>,
 }
 
-/// The means of consecutive steps of time.
+/// Consecutive steps of time, each with the mean of a rate or the largest value of a gauge.
 #[derive(Default)]
 struct PointRing {
     /// NaN where nothing was measured.
@@ -115,6 +128,14 @@ impl MetricHistory {
                     Some(earlier) if earlier <= value => {
                         (value - earlier) * 1000.0 / (now_ms - then_ms) as f64
                     }
+                    // The topic is new, or has been created again.
+                    _ if is_named
+                        && earlier
+                            .get(&(OMITTED_TOPICS, None))
+                            .is_none_or(|it| *it == 0.0) =>
+                    {
+                        value * 1000.0 / (now_ms - then_ms) as f64
+                    }
                     // It may have counted for long without being listed.
                     _ => continue,
                 },
@@ -134,7 +155,12 @@ impl MetricHistory {
         values.sort_by(|a, b| b.1.total_cmp(&a.1));
         let mut named = self.named_series();
         let is_full = named >= NAMED_SERIES_MAX;
+        self.largest.clear();
         for (key, value) in values {
+            let (largest, is_counter) = (self.largest.entry(key.0).or_default(), RECORDED[key.0].2);
+            if largest.len() < LARGEST_MAX && value > 0.0 {
+                largest.push((key.1.clone(), value));
+            }
             if key.1.is_some() && !self.series.contains_key(&key) {
                 if value == 0.0 || named >= NAMED_SERIES_MAX {
                     continue;
@@ -143,7 +169,7 @@ impl MetricHistory {
             }
             let rings = self.series.entry(key).or_default();
             for (ring, span) in rings.iter_mut().zip(HistorySpan::ALL) {
-                ring.add(span, now_ms, value as f32);
+                ring.add(span, now_ms, value as f32, is_counter);
             }
         }
         let quiet_for = if is_full {
@@ -162,16 +188,46 @@ impl MetricHistory {
         self.series.keys().filter(|it| it.1.is_some()).count()
     }
 
+    /// The newest values of each metric that is asked for.
+    pub fn largest(&self, metrics: &[String]) -> Vec<LargestValues> {
+        let values = |metric: &String| {
+            self.largest
+                .get(&RECORDED.iter().position(|it| it.0 == metric)?)
+                .cloned()
+        };
+        metrics
+            .iter()
+            .take(RECORDED.len())
+            .map(|it| values(it).unwrap_or_default())
+            .collect()
+    }
+
     /// The points of each metric that is asked for; none for one that is not known.
     pub fn query(&self, query: &HistoryQuery) -> Vec<HistoryPoints> {
         let points = |metric: &String| {
             let index = RECORDED.iter().position(|it| it.0 == metric)?;
-            let rings = self.series.get(&(index, query.name.clone()))?;
-            Some(
-                rings[query.span as usize]
-                    .points(query.span, query.end_ms)
-                    .collect(),
-            )
+            let first = (index, query.name.clone().map(|it| (it, String::new())));
+            let all = self
+                .series
+                .range(first..)
+                .take_while(|((metric, name), _)| {
+                    *metric == index && name.as_ref().map(|it| &it.0) == query.name.as_ref()
+                });
+            let wanted = all.filter(|((_, name), _)| {
+                let both = name.as_ref().zip(query.topics.as_ref());
+                both.is_none_or(|(name, topics)| topics.contains(&name.1))
+            });
+            let lines = wanted.map(|(_, rings)| {
+                Vec::from_iter(rings[query.span as usize].points(query.span, query.end_ms))
+            });
+            lines.reduce(|total, line| {
+                let both = |(a, b): (Option<f32>, Option<f32>)| {
+                    a.into_iter()
+                        .chain(b)
+                        .reduce(|a, b| combined(index, a.into(), b.into()) as f32)
+                };
+                total.into_iter().zip(line).map(both).collect()
+            })
         };
         let metrics = query.metrics.iter().take(RECORDED.len());
         metrics.map(|it| points(it).unwrap_or_default()).collect()
@@ -179,12 +235,16 @@ impl MetricHistory {
 }
 
 impl PointRing {
-    fn add(&mut self, span: HistorySpan, now_ms: i64, value: f32) {
+    fn add(&mut self, span: HistorySpan, now_ms: i64, value: f32, is_rate: bool) {
         let step = now_ms.div_euclid(span.step_ms());
         let passed = step - self.last_step;
         if let (0, Some(mean)) = (passed, self.means.back_mut()) {
             self.samples_in_last += 1.0;
-            *mean += (value - *mean) / self.samples_in_last;
+            *mean = if is_rate {
+                *mean + (value - *mean) / self.samples_in_last
+            } else {
+                mean.max(value)
+            };
             return;
         }
         if self.means.is_empty() || passed.abs() >= span.points() {
@@ -229,10 +289,14 @@ pub(super) fn is_recorded(name: &str) -> bool {
 }
 
 fn combine(total: &mut f64, metric: usize, value: f64) {
-    *total = match RECORDED[metric].1 {
-        Combined::Sum => *total + value,
-        Combined::Largest => total.max(value),
-    };
+    *total = combined(metric, *total, value);
+}
+
+fn combined(metric: usize, one: f64, other: f64) -> f64 {
+    match RECORDED[metric].1 {
+        Combined::Sum => one + other,
+        Combined::Largest => one.max(other),
+    }
 }
 
 fn read_values(page: &str) -> BTreeMap<SeriesKey, f64> {
@@ -249,19 +313,21 @@ fn read_sample(line: &str) -> Option<(SeriesKey, f64)> {
     let index = RECORDED.iter().position(|it| it.0 == metric)?;
     let value = line.rsplit_once(' ')?.1.parse().ok()?;
     let name = if RECORDED[index].3 {
-        Some(first_label(labels)?)
+        let (first, rest) = first_label(labels)?;
+        let topic = rest.strip_prefix(",topic=").and_then(first_label);
+        Some((first, topic.map(|it| it.0).unwrap_or_default()))
     } else {
         None
     };
     Some(((index, name), value))
 }
 
-/// `None` if it is too long.
-fn first_label(labels: &str) -> Option<String> {
+/// Returns it with what follows, or `None` if it is too long.
+fn first_label(labels: &str) -> Option<(String, &str)> {
     let (mut characters, mut name) = (labels.split_once('"')?.1.chars(), String::new());
     while name.len() <= NAME_BYTES_MAX {
         name.push(match characters.next()? {
-            '"' => return Some(name),
+            '"' => return Some((name, characters.as_str())),
             '\\' => characters
                 .next()
                 .map(|it| if it == 'n' { '\n' } else { it })?,
@@ -289,6 +355,7 @@ mod tests {
             .query(&HistoryQuery {
                 metrics,
                 name,
+                topics: None,
                 span,
                 end_ms,
             })
@@ -342,6 +409,36 @@ mod tests {
     }
 
     #[test]
+    fn a_new_topic_counts_from_zero_and_a_step_keeps_the_peak_of_the_wanted_topics() {
+        let mut history = MetricHistory::default();
+        let lag = |topic, lag| {
+            format!("ottla_group_lag_records{{group=\"g\",topic=\"{topic}\"}} {lag}\n")
+        };
+        history.record(&(lag("a", 9) + &lag("b", 5)), START_MS);
+        let (produced, end_ms) = ("ottla_topic_produced_records_total", START_MS + 10_000);
+        history.record(
+            &format!("{}{produced}{{topic=\"t\"}} 300\n", lag("a", 1)),
+            end_ms,
+        );
+        assert_eq!(
+            last(&history, produced, Some("t"), HistorySpan::Hour, end_ms)[3],
+            Some(30.0)
+        );
+        let query = HistoryQuery {
+            metrics: vec!["ottla_group_lag_records".to_owned()],
+            name: Some("g".to_owned()),
+            topics: Some(vec!["a".to_owned()]),
+            span: HistorySpan::Week,
+            end_ms,
+        };
+        assert_eq!(history.query(&query)[0].last(), Some(&Some(9.0)));
+        assert_eq!(
+            history.largest(&query.metrics)[0][1],
+            (Some(("g".to_owned(), "a".to_owned())), 1.0)
+        );
+    }
+
+    #[test]
     fn the_busiest_get_the_places_and_quiet_ones_give_them_up() {
         let line = |group: usize| format!("ottla_group_lag_records{{group=\"{group}\"}} {group}\n");
         let mut history = MetricHistory::default();
@@ -367,7 +464,7 @@ mod tests {
     fn a_ring_stays_bounded_whatever_the_clock_does() {
         let mut ring = PointRing::default();
         for step in (0..1000).chain([990, 1300, 0, 1 << 40]) {
-            ring.add(HistorySpan::Hour, step * SAMPLE_INTERVAL_MS, 1.0);
+            ring.add(HistorySpan::Hour, step * SAMPLE_INTERVAL_MS, 1.0, true);
             assert!(ring.means.len() <= 360 && ring.means.capacity() <= 384);
             assert_eq!(ring.points(HistorySpan::Hour, i64::MIN).count(), 360);
         }

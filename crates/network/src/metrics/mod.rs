@@ -30,7 +30,10 @@ pub(crate) use connections::ListedConnection;
 pub use counter::Counter;
 pub use fetches::FetchMetrics;
 pub use histogram::{Histogram, HistogramSnapshot};
-pub use history::{HistoryPoints, HistoryQuery, HistorySpan, MetricHistory, SAMPLE_INTERVAL_MS};
+pub use history::{
+    HistoryPoints, HistoryQuery, HistorySpan, LargestValues, MetricHistory, SAMPLE_INTERVAL_MS,
+    SeriesName,
+};
 pub use http::HttpMetrics;
 pub use kafka_names::{KAFKA_NAMES, KafkaName, write_kafka_names};
 pub use network::{AuthenticationFailure, ConnectionRefusal, MemoryMetrics, NetworkMetrics};

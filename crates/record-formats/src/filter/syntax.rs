@@ -61,9 +61,17 @@ impl FromStr for FilterExpression {
     type Err = String;
 
     fn from_str(text: &str) -> Result<FilterExpression, String> {
+        FilterExpression::parse(text, false)
+    }
+}
+
+impl FilterExpression {
+    /// A filter that `is_new` is also refused if it is probably a mistake. One that is stored has to keep working.
+    pub fn parse(text: &str, is_new: bool) -> Result<FilterExpression, String> {
         let mut parser = FilterParser {
             rest: text,
             terms: 0,
+            is_new,
         };
         let node = parser.any()?;
         if parser.rest.trim().is_empty() {
@@ -82,6 +90,7 @@ impl FromStr for RecordColumns {
             FilterParser {
                 rest: text,
                 terms: 0,
+                is_new: true,
             },
             Vec::new(),
         );
@@ -106,6 +115,7 @@ impl FromStr for RecordColumns {
 struct FilterParser<'a> {
     rest: &'a str,
     terms: usize,
+    is_new: bool,
 }
 
 impl<'a> FilterParser<'a> {
@@ -179,6 +189,18 @@ impl<'a> FilterParser<'a> {
                 return Err(self.error(&format!(
                     "{text} can be compared only with a number{or_time}"
                 )));
+            }
+            let word = before[..before.len() - self.rest.len()].trim();
+            let is_grouped = word.starts_with(|it: char| it.is_ascii_digit())
+                && word.contains(',')
+                && word
+                    .chars()
+                    .all(|it| it.is_ascii_digit() || ",.".contains(it));
+            if is_grouped && self.is_new {
+                self.rest = before;
+                return Err(
+                    self.error("a number cannot have a comma; if you mean text, put it in quotes")
+                );
             }
             test = Some((comparison, operand));
         } else if let Some((_, function)) = FUNCTIONS.into_iter().find(|(name, _)| {

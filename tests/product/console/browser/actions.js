@@ -88,6 +88,15 @@ const ACTIONS = [
     expected: 200,
   },
   {
+    button: "Change password",
+    link: (name) => `Change the password of ${name}`,
+    prepare: (name) => ottla("user", "create", name),
+    start: (name) => `/ui/users?q=${name}`,
+    password: "a new one",
+    outcome: async (name) => (await fetchAs(name, "a new one")).status,
+    expected: 200,
+  },
+  {
     button: "Delete user",
     link: (name) => `Delete ${name}`,
     prepare: (name) => ottla("user", "create", name),
@@ -156,11 +165,22 @@ async function byHand(visitor, action, name) {
     await visitor.press("Review");
   }
   const review = visitor.page.url().slice(urls[0].length);
-  if (action.password) await visitor.fill("Password", action.password);
+  // A token is for the change that was reviewed, and for no other.
+  const confirm = async (target, reviewed) => {
+    const form = { reviewed, confirmation: name, password: "other" };
+    return (await visitor.page.request.post(urls[0] + target, { form, maxRedirects: 0 })).status();
+  };
+  const token = () => visitor.page.locator("[name=reviewed]").inputValue();
+  assert.equal(await confirm(`${review}${review.includes("?") ? "&" : "?"}edited=on`, await token()), 409);
+  await visitor.page.reload();
+  const used = await token();
+  if (action.password) await visitor.fill(/^(New p|P)assword$/, action.password);
   if (action.asksForName) await visitor.fill(/to confirm/, name);
   if (!visitor.usesKeyboard) await visitor.look(name);
-  await visitor.press(action.button);
+  if (visitor.usesKeyboard) await visitor.press(action.button);
+  else await Promise.all([visitor.page.waitForEvent("load"), visitor.page.getByRole("button", { name: action.button, exact: true }).dblclick()]);
   assert.match(await visitor.text("[role=status]"), /^The .* (was|were) /);
+  assert.ok([400, 404, 409].includes(await confirm(review, used)));
   return review;
 }
 
@@ -213,6 +233,8 @@ scenario("a mistake leads back to the form, with what was entered", async (visit
     ["add-partitions/orders?partitions=1", /INVALID_PARTITIONS/],
     ["change-setting/1?kind=broker&setting=ssl.key.password&value=x", /Sensitive settings/],
     ["create-user?name=admin", /already exists/],
+    ["change-setting/orders?kind=topic&setting=retention.ms&unset=on", /is not set on/],
+    ["add-acl?principal=user:bob&permission=DENY&operation=READ&type=GROUP&pattern=LITERAL&resource=g", /write User:bob/],
     ["add-acl?principal=a&permission=ALLOW&operation=WRITE&type=GROUP&pattern=LITERAL&resource=g", /supports only these operations/],
   ]) {
     assert.equal(await visitor.open(`/ui/actions/${query}&review=on`), 400, query);

@@ -4,8 +4,8 @@ const { assert, run, scenario } = require("./lab.js");
 
 scenario("pages say what is down, and show the rest", async (visitor) => {
   visitor.allow(503, 504);
-  await visitor.open("/ui/");
-  await visitor.sees(async () => assert.match(await visitor.text(), /1 broker out of service[^]*1 partition without a leader[^]*not in sync/));
+  await visitor.agreesOnHealth("critical");
+  await visitor.sees(async () => assert.match(await visitor.text(), /no leader for 1 partition: single-1[^]*Broker 3 at .* is out of service[^]*out of sync/));
   await visitor.look("broker-down");
   await visitor.follow(visitor.link("Show the topics").first());
   const row = async (name) => (await visitor.rows()).find((cells) => cells[0] === name).slice(1, 5);

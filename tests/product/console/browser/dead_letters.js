@@ -51,6 +51,36 @@ for (const group of ["by-mouse", "by-keyboard"]) {
   });
 }
 
+scenario("a button changes only the letters that its preview has shown", async (visitor) => {
+  const headers = (offset) => Object.entries({ group: "late", topic: "untouched", partition: 0, offset }).map(([name, it]) => `--header=__dlq.errors.${name}=${it}`);
+  const fail = (offset) => ottla("produce", "dlq.late", ...headers(offset), "--value", "x");
+  const discard = async () => {
+    await visitor.fill("Type the name of the group to confirm", "late");
+    await visitor.press("Discard");
+  };
+  ottla("topic", "create", "dlq.late", "--config", "errors.deadletterqueue.group.enable=true");
+  ottla("config", "alter", "group", "late", "--set", "errors.deadletterqueue.topic.name=dlq.late");
+  [0, 1, 2, 3].forEach(fail);
+  await visitor.signIn();
+  await visitor.open("/ui/dead-letters/late/discard");
+  await visitor.fill("Limit", "2");
+  await discard();
+  assert.match(await visitor.text(), /preview was out of date[^]*2 dead letters to discard/);
+  ottla("group", "dead-letters", "discard", "late", "--limit", "1", "--execute");
+  await discard();
+  assert.match(await visitor.text(), /preview was out of date[^]*2 dead letters to discard/);
+  await visitor.open("/ui/dead-letters/late/discard");
+  fail(4);
+  await discard();
+  assert.deepEqual(states("late"), [...Array(4).fill("discarded"), "open"]);
+  await visitor.page.reload();
+  assert.match(await visitor.text(), /already been used/);
+  await visitor.open("/ui/dead-letters?q=late");
+  await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["late", "1", "dlq.late"]]));
+  await visitor.open("/ui/");
+  await visitor.sees(async () => assert.match(await visitor.text(".panels"), /untouched\s+120/));
+});
+
 // Sends the form as if its button were there.
 const post = (visitor, step, form = {}) =>
   visitor.page.evaluate(

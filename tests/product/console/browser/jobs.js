@@ -18,7 +18,7 @@ scenario("a job shows its pending records and why it waits, and is paused and re
   await visitor.signIn();
   await visitor.open("/ui/");
   await visitor.goTo("Jobs");
-  assert.match(await visitor.text(), /forward\.later\s+forward\s+Waiting/);
+  assert.match(await visitor.text(), /forward\.later\s+Waiting\s+forward/);
   await visitor.look("jobs");
   await visitor.follow("forward.later");
   assert.match(await visitor.text(), /the record at offset 1 of later-0 is rejected by topic now/);
@@ -33,6 +33,13 @@ scenario("a job shows its pending records and why it waits, and is paused and re
   await until("state", "waiting");
   shell(command);
   assert.equal(job().state, "paused");
+  ottla("job", "resume", "forward.later");
+  await until("state", "waiting");
+  await visitor.page.reload();
+  await visitor.follow("Skip records");
+  assert.match(await visitor.text(), /without the record at 0:1 of later/);
+  await visitor.press("Skip records");
+  await until("state", "running");
 });
 
 scenario("a function shows its program and its output as text", async (visitor) => {
@@ -48,7 +55,28 @@ scenario("a function shows its program and its output as text", async (visitor) 
   await visitor.follow("Pause");
   await visitor.press("Pause job");
   await visitor.goTo("Jobs");
-  assert.match(await visitor.text(), /tidy\s+function/);
+  assert.match(await visitor.text(), /tidy\s+Paused\s+function/);
+});
+
+scenario("a program keeps its lines when it is edited, and a job keeps its group", async (visitor) => {
+  visitor.allow(400);
+  const program = (limit) => `select(.value.total > ${limit}) # big ones\n| del(.value.card)`;
+  ottla("topic", "create", "payments", "masked");
+  ottla("function", "create", "mask", "--topic", "payments", "--to", "masked", "--jq", program(100));
+  await visitor.signIn();
+  await visitor.open("/ui/jobs/mask");
+  await visitor.follow("Edit program");
+  await visitor.fill("Value", (await visitor.field("Value").inputValue()).replace("100", "5"));
+  await visitor.press("Review");
+  await visitor.look("edit-program");
+  await visitor.press("Change setting");
+  assert.ok(Object.values(jsonLines(ottla("job", "describe", "mask", "--json"))[0].configs).includes(program(5)));
+  ottla("produce", "payments", "--value", '{"total":200,"card":"4111"}');
+  assert.equal(ottla("consume", "masked", "--from", "earliest", "--count", "1"), '{"total":200}\n');
+  await visitor.open("/ui/actions/delete-topic/masked");
+  assert.match(await visitor.text(), /job mask writes to masked/);
+  await visitor.sees(async () => assert.equal(await visitor.open("/ui/actions/delete-group/ottla.job.mask"), 400));
+  assert.throws(() => ottla("group", "delete", "ottla.job.mask", "--yes"), /ottla job delete mask/);
 });
 
 scenario("a capture shows its rows and the query for its table", async (visitor) => {
@@ -61,7 +89,7 @@ scenario("a capture shows its rows and the query for its table", async (visitor)
   await visitor.signIn();
   await visitor.open("/ui/");
   await visitor.goTo("Jobs");
-  assert.match(await visitor.text(), /report\s+capture\s+Running/);
+  assert.match(await visitor.text(), /report\s+Running\s+capture/);
   await visitor.follow("report");
   const text = await visitor.text();
   assert.match(text, /Rows\s+1\s+Rows with errors\s+0\s+Missed offsets\s+0/i);

@@ -98,7 +98,7 @@ class Visitor {
   }
 
   link(name, within = this.page) {
-    return within.getByRole("link", { name, exact: true });
+    return within.getByRole("link", { name, exact: true }).or(within.locator(".menu").getByText(name, { exact: true }));
   }
 
   // Follows a link, given by its name or as a locator, and waits for the next page.
@@ -116,6 +116,7 @@ class Visitor {
   }
 
   async activate(target, key = "Enter") {
+    if (await target.evaluate((it) => it.matches(".menu:not([open]) a"))) await this.activate(this.page.locator(".menu summary"));
     if (!this.usesKeyboard) return target.click();
     await this.tabTo(target);
     await this.page.keyboard.press(key);
@@ -178,6 +179,17 @@ class Visitor {
   // The command that an action shows.
   command() {
     return this.page.locator(".command code").first().textContent();
+  }
+
+  // The first page gives the verdict of `ottla cluster health`, for the same reasons.
+  async agreesOnHealth(expected) {
+    await this.open("/ui/");
+    await this.sees(async () => {
+      const { verdict, findings } = JSON.parse(shell(`ottla cluster health --json -b ${bootstrap} || true`));
+      const shown = await this.page.locator(".notice:is(.bad, .warning)").evaluateAll((all) => all.map((it) => it.dataset.check));
+      assert.deepEqual([verdict, (await this.text(".title .badge")).toLowerCase()], [expected, expected]);
+      assert.deepEqual(shown.sort(), findings.filter((it) => it.severity !== "note").map((it) => it.check).sort());
+    });
   }
 
   // Loads the page again until the check holds: figures that leaders do not give in time are left out.

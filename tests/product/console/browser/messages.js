@@ -27,6 +27,7 @@ for (const usesKeyboard of [false, true]) {
     await visitor.follow("Messages");
     assert.deepEqual(await keys(visitor), range(249, 150).map((it) => `k${it}`));
     await visitor.fill("Filter", "$.total >= 248");
+    await visitor.activate(visitor.field("More options"), "Space");
     await visitor.choose("Order", "Oldest first");
     await visitor.press("Search");
     assert.deepEqual(await keys(visitor), ["k248", "k249"]);
@@ -60,6 +61,8 @@ scenario("a search begins at an offset or a time, and filters by text, key and h
     [{ at: between, key: "k199" }, ["1:99"]],
     [{ at: "2999-01-01", order: "oldest" }, []],
     [{ key: "k7" }, ["0:7"]],
+    [{ key: "k7 ", q: '"to": "Customer-7"', header: "shop: south" }, ["0:7"]],
+    [{ q: "shop: north", key: "k200" }, ["2:0"]],
     [{ q: "CUSTOMER-123" }, ["1:23"]],
     [{ q: "north", key: "k200" }, ["2:0"]],
     [{ header: "shop=north", path: "total < 202" }, ["2:1", "2:0"]],
@@ -69,7 +72,7 @@ scenario("a search begins at an offset or a time, and filters by text, key and h
     await search(visitor, "orders", query);
     assert.deepEqual(await places(visitor), expected, JSON.stringify(query));
   }
-  for (const [query, message] of [[{ path: "$..a" }, /is invalid at/], [{ at: "soon" }, /must be an offset/], [{ partition: 3 }, /from 0 to 2/], [{ unread: "0.x" }, /link is invalid/]]) {
+  for (const [query, message] of [[{ path: "$..a" }, /is invalid at/], [{ path: ".total < 1,000" }, /cannot have a comma/], [{ at: "soon" }, /must be an offset/], [{ partition: 3 }, /from 0 to 2/], [{ unread: "0.x" }, /link is invalid/]]) {
     await search(visitor, "orders", query);
     assert.match(await visitor.text("[role=alert]"), message);
   }

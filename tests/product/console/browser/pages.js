@@ -36,7 +36,7 @@ for (const usesKeyboard of [false, true]) {
     await visitor.sees(async () => assert.deepEqual((await visitor.rows()).map((cells) => cells[1]), ["1,000", "50", "–", "7"]));
     await look("groups");
     await visitor.follow("billing");
-    await shows("orders", ["orders", "0", "1,000", "200", "1,200", "by-hand", "Reset"]);
+    await visitor.sees(async () => assert.match((await row("orders")).join("|"), /^orders\|0\|1,000\|200\|1,200\|by-hand \/127\.0\.0\.1 \S{20,}\|Reset$/));
     await look("group");
     await visitor.follow("Settings");
     assert.match(await visitor.text(), /share\.auto\.offset\.reset/);

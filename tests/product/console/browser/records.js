@@ -109,7 +109,7 @@ scenario("what a search finds is exported", async (visitor) => {
   await search(visitor, "orders", { "key-format": "int32", partition: "0" });
   const [name, csv] = await exported("Export CSV");
   assert.equal(name, "orders.csv");
-  assert.match(csv, /^\ufefftopic,partition,[^]*Müller[^]*,7,'=1\+1,\r\n$/);
+  assert.match(csv, /^\ufefftopic,partition,[^]*Müller[^]*,7,"'=1\+1",""\r\n$/);
   ottla("produce", "imported", "--input", "records", { input: (await exported("Export JSON"))[1] });
   assert.deepEqual(stored("imported").map((it) => it.key), [null, "\0\0\0\x07"]);
   const large = await fetch(`${urls[0]}/ui/topics/large/export?format=json`);

@@ -17,6 +17,7 @@ const CHANGES = [
   ["delete-group/billing", "billing"],
   ["create-user?name=mine"],
   ["delete-user/admin", "admin"],
+  ["change-password/admin"],
   [`add-acl?${ACL}&resource=salaries`],
   [`remove-acl?${ACL}&resource=orders`],
   ["set-compatibility/orders-value?level=NONE"],
@@ -30,7 +31,7 @@ async function changesNothing(visitor) {
   for (const [action, confirmation = ""] of CHANGES) {
     const status = await visitor.page.evaluate(
       async ([url, form]) => (await fetch(url, { method: "POST", body: new URLSearchParams(form) })).status,
-      [`/ui/actions/${action}`, { confirmation, password: "x" }],
+      [`/ui/actions/${action}`, { confirmation, password: "x", offsets: "orders:0:0" }],
     );
     assert.ok([403, 404].includes(status), `${action}: ${status}`);
   }
@@ -41,7 +42,7 @@ scenario("a user sees only what ACLs allow, and the rest looks as if it did not 
   visitor.allow(403, 404);
   await visitor.signIn("ann");
   await visitor.open("/ui/");
-  assert.equal((await visitor.facts()).Topics, "1");
+  assert.deepEqual([(await visitor.facts()).Topics, await visitor.text(".title .badge")], ["1", "Not fully checked"]);
   for (const [path, names] of [["topics?internal=on", ["orders"]], ["groups", ["billing"]], ["topics/orders/groups", ["billing"]], ["groups/billing", ["orders"]], ["schemas", ["orders-value"]]]) {
     await visitor.open(`/ui/${path}`);
     await visitor.sees(async () => assert.deepEqual(await visitor.names(), names, path));
@@ -98,6 +99,30 @@ scenario("a session ends with its user's password", async (visitor) => {
     ottla("user", ...change);
     await visitor.sees(async () => assert.equal(await visitor.text(".who"), "Read only"));
   }
+});
+
+scenario("users change their own password, and a form outlasts the session", async (visitor) => {
+  visitor.allow(403);
+  newUser("cleo");
+  ottla("acl", "create", "--allow", "cleo", "--operation", "write", "--topic", "orders");
+  await visitor.signIn("cleo");
+  await visitor.open("/ui/");
+  await visitor.follow(visitor.link("Password"));
+  for (const [current, result] of [["wrong", /Invalid username or password/], ["secret", /The password was changed/]]) {
+    await visitor.fill("Current password", current);
+    await visitor.fill("New password", "other");
+    await visitor.press("Change password");
+    assert.match(await visitor.text(), result);
+  }
+  await visitor.signIn("cleo", "other");
+  await visitor.open("/ui/topics/orders/produce");
+  await visitor.fill("Value", "two\nlines");
+  await visitor.page.context().clearCookies();
+  await visitor.press("Produce");
+  assert.match(await visitor.text(), /Nothing was changed/);
+  await visitor.signIn("cleo", "other");
+  await visitor.press("Send again");
+  assert.equal(ottla("consume", "orders", "--last", "1"), "two\nlines\n");
 });
 
 scenario("signing in leads only to pages of the console", async (visitor) => {

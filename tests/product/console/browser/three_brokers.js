@@ -13,9 +13,19 @@ scenario("one sign-in is valid on all brokers, and each shows the figures of all
     await visitor.open("/ui/groups", url);
     await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["billing", "30", "classic", "Empty", "orders"]]));
   }
-  await visitor.open("/ui/");
-  await visitor.sees(async () => assert.match(await visitor.text(), /Healthy[^]*3 of 3/));
+  await visitor.agreesOnHealth("healthy");
   await visitor.look("three-brokers");
+});
+
+scenario("a confirmation is valid once, on any broker", async (visitor) => {
+  await visitor.signIn();
+  await visitor.open("/ui/topics/made-at-0/produce");
+  const form = { value: "once", reviewed: await visitor.page.locator("[name=reviewed]").inputValue() };
+  const statuses = [];
+  for (const url of [urls[1], urls[2], urls[0]]) {
+    statuses.push((await visitor.page.request.post(`${url}/ui/topics/made-at-0/produce`, { form, maxRedirects: 0 })).status());
+  }
+  assert.deepEqual(statuses, [303, 409, 409]);
 });
 
 run(async () => {

@@ -30,7 +30,16 @@ pub(crate) fn handle(
     mut request: AlterUserScramCredentialsRequest,
 ) -> Reply {
     let users = users(&request);
-    let (access, reach) = call.authorize_administration(Operation::Alter);
+    let image = call.broker.metadata_cache.current();
+    // Users may replace their own password. One who authenticates in another way must not get a password in addition.
+    let replaces_own = |user: &StrBytes| {
+        let mut upsertions = request.upsertions.iter().filter(|it| it.name == *user);
+        let credentials = image.scram_user(user).filter(|_| call.is_own_user(user));
+        request.deletions.iter().all(|it| it.name != *user)
+            && credentials.is_some_and(|all| upsertions.all(|it| all.contains_key(&it.mechanism)))
+    };
+    let is_own = users.len() == 1 && users.iter().all(replaces_own);
+    let (access, reach) = call.authorize_passwords(Operation::Alter, is_own);
     let reach = match reach {
         Ok(reach) => reach,
         Err(denied) => return access.now(rejection(users, &denied)),
@@ -43,15 +52,7 @@ pub(crate) fn handle(
         let rejected = MetadataError::new(ErrorCode::PolicyViolation, text);
         return access.now(rejection(users, &rejected));
     }
-    let image = call.broker.metadata_cache.current();
     let managed = reach.scope().map(|it| it.in_image(&image));
-    // An admin may replace its own password. One that authenticates in another way must not get a password in addition.
-    let replaces_own = |user: &StrBytes| {
-        let mut upsertions = request.upsertions.iter().filter(|it| it.name == *user);
-        let credentials = image.scram_user(user).filter(|_| call.is_own_user(user));
-        request.deletions.iter().all(|it| it.name != *user)
-            && credentials.is_some_and(|all| upsertions.all(|it| all.contains_key(&it.mechanism)))
-    };
     let denial = |user: &StrBytes| {
         Some((
             user.to_string(),

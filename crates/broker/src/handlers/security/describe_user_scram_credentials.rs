@@ -21,7 +21,10 @@ pub(crate) fn handle(
     request: DescribeUserScramCredentialsRequest,
 ) -> Reply {
     let asked = request.users.unwrap_or_default();
-    let (access, reach) = call.authorize_administration(Operation::Describe);
+    let (access, reach) = call.authorize_passwords(
+        Operation::Describe,
+        matches!(&asked[..], [user] if call.is_own_user(&user.name)),
+    );
     let Ok(reach) = reach else {
         let error = MetadataError::from_code(ErrorCode::ClusterAuthorizationFailed);
         let message = Some(StrBytes::from_string(error.message));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use clap::{ArgGroup, Args};
+use ottla_client::text::principals::check_principal_type;
 use ottla_metadata::acl::{AclEntry, AclHost, Operation, Permission, ResourceType};
 
 use super::change::{self, CreatedAcl};
@@ -113,6 +114,7 @@ impl CreateAclsArgs {
         ];
         for (names, permission) in lists {
             for name in names {
+                check_principal_type(name).map_err(CommandError::Usage)?;
                 let principal = parse_principal(name).map_err(CommandError::Usage)?;
                 for (pattern, operation) in &grants {
                     acls.extend(hosts.iter().map(|host| AclEntry {

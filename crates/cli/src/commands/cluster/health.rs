@@ -1,13 +1,16 @@
 //! `ottla cluster health`.
 
 use clap::Args;
+use ottla_client::health::checks;
 use serde_json::json;
 
-use super::{checks, link_checks};
 use crate::failure::CommandError;
 use crate::findings;
 use crate::output::Output;
 use crate::survey::SurveyArgs;
+
+// The client does not depend on the broker, so it has a copy of this limit.
+const _: () = assert!(checks::FULL_BYTES == ottla_broker_state::limits::DISK_RESERVE_BYTES);
 
 /// Check the health of the whole cluster, and report any problems and how to fix them
 ///
@@ -32,18 +35,11 @@ impl ClusterHealthArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (summary, found) = match self.survey.take().await {
             Ok((client, survey)) => {
-                let mut found = checks::check(&survey);
-                // A broker that does not respond would delay the result again.
-                if survey.log_dirs.values().all(Result::is_ok) {
-                    found.extend(
-                        self.survey
-                            .ask(crate::commands::job::stopped_jobs(&client))
-                            .await
-                            .unwrap_or_default(),
-                    );
-                    let links = self.survey.ask(link_checks::ask(&client)).await;
-                    found.extend(links.unwrap_or_default());
-                }
+                let found = self
+                    .survey
+                    .with(&client)
+                    .findings(&survey, client.admin().jobs())
+                    .await;
                 (checks::summary(&survey), found)
             }
             Err(CommandError::Failed(reason)) => (

@@ -3,7 +3,8 @@
 use clap::Args;
 use serde_json::json;
 
-use super::checks::is_displaced;
+use ottla_client::health::checks::is_displaced;
+
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;

@@ -152,9 +152,12 @@ impl RecordFormat {
                 let row = String::from_utf8_lossy(row.strip_suffix(b"\r\n").unwrap_or(&row));
                 out.extend_from_slice((escaped_lines(&row) + "\r\n").as_bytes());
             }
-            RecordFormat::Csv => {
-                write_csv(decoded, &format_timestamp_ms(decoded.record.timestamp), out)
-            }
+            RecordFormat::Csv => write_csv(
+                decoded,
+                &format_timestamp_ms(decoded.record.timestamp),
+                &[],
+                out,
+            ),
             RecordFormat::Pretty => out.extend_from_slice(pretty(decoded).as_bytes()),
         }
     }

@@ -124,7 +124,7 @@ impl FilterArgs {
         let expression = self
             .filter
             .as_deref()
-            .map(str::parse::<FilterExpression>)
+            .map(|it| FilterExpression::parse(it, true))
             .transpose();
         let headers = self.header.iter().map(String::as_str);
         Ok(RecordFilter::new(

@@ -7,9 +7,10 @@ use futures::future::join_all;
 use ottla_client::Client;
 use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource, LogDirDescription};
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
+use ottla_client::health::{ClusterSurvey, Unanswered};
 use serde_json::{Map, Value, json};
 
-use crate::survey::{ClusterSurvey, SurveyArgs, Unanswered};
+use crate::survey::SurveyArgs;
 use crate::topic_configs::read_topics;
 
 const SECRET_WORDS: [&str; 6] = [

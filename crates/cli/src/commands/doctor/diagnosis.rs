@@ -1,7 +1,8 @@
 //! What of a machine is a problem for a broker. Pure.
 
+use ottla_client::health::checks::free_space;
+
 use super::machine::{DiskFacts, MachineFacts};
-use crate::commands::cluster::checks::free_space;
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Note, Warning};
 use crate::quantities::format_bytes;

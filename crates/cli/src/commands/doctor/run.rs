@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use ottla_client::Client;
+use ottla_client::health::checks;
 use ottla_http_client::Url;
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_platform::files::write_private;
@@ -11,7 +12,6 @@ use serde_json::{Value, json};
 
 use super::machine::{self, MachineFacts};
 use super::{bundle, diagnosis};
-use crate::commands::cluster::checks;
 use crate::failure::CommandError;
 use crate::findings::{self, FindingSeverity};
 use crate::output::Output;

@@ -47,6 +47,9 @@ pub(crate) struct DeleteGroupArgs {
 impl DeleteGroupArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
+        for group in &self.groups {
+            client.admin().check_is_not_of_job(group).await?;
+        }
         let what = format!(
             "delete {} and all associated offsets",
             self.groups.join(", ")

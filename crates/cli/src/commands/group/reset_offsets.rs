@@ -54,7 +54,7 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(short, long, value_name = "TOPIC[:0,1…]", value_parser = parse_selection, group = "which")]
     topic: Vec<TopicSelection>,
 
-    /// Reset all partitions for which the group has committed an offset
+    /// Reset all partitions of the topics in which the group has committed an offset
     #[arg(long, group = "which")]
     all_topics: bool,
 
@@ -196,7 +196,7 @@ impl ResetOffsetsArgs {
         target: &ResetTarget,
     ) -> Result<Vec<PlannedOffset>, CommandError> {
         let partitions: BTreeSet<TopicPartition> = match target {
-            _ if self.all_topics => reset.committed_partitions(),
+            _ if self.all_topics => reset.partitions_of_its_topics(target).await?,
             ResetTarget::Listed(offsets) => {
                 let listed: Vec<TopicSelection> =
                     offsets.keys().map(TopicSelection::from).collect();

@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::admin::{ConfigResource, JobDescription, JobPartition};
+use ottla_client::admin::{ConfigResource, JobChangeError, JobSkip, pending_text};
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, RESTART};
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, MISSED, SKIP, parse_partition_offset};
+use ottla_protocol::extensions::jobs::{JobState, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 
 use super::run::JobArgs;
-use super::show::pending;
 use crate::commands::consume::start::{ConsumeStart, parse_from};
 use crate::confirm::{ConfirmArgs, ConfirmOrDryRunArgs};
 use crate::escape::escaped;
@@ -91,11 +90,11 @@ fn parse_record(text: &str) -> Result<(i32, Offset), String> {
 
 pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
     let (client, job) = job.find().await?;
-    let job = stop(&client, job).await?;
+    let job = client.admin().pause_job(job.job).await?;
     message!(
         "paused job {} with {}",
         job.job.name.clone(),
-        pending(job.pending_records())
+        pending_text(job.pending_records())
     );
     Ok(())
 }
@@ -125,26 +124,8 @@ pub(super) async fn resume(
             )
             .await?;
     }
-    let (client, mut job) = job.find().await?;
-    // Any change of its configs makes a function or a push subscription try again, and ends a streak of dead letters.
-    let is_held_up = match job.job.kind {
-        JobKind::Function => job.statuses().any(|it| it.rejected_offset.is_some()),
-        JobKind::Push => job
-            .statuses()
-            .any(|it| it.state == JobState::Waiting && !it.stands_by()),
-        JobKind::Forward | JobKind::Capture => false,
-    };
-    if is_held_up {
-        job = stop(&client, job).await?;
-    }
-    client
-        .admin()
-        .set_job_paused(&job.job.group(), false, false)
-        .await?;
-    let job = wait_for(&client, job, "resumed", |_, it| {
-        it.status.state != JobState::Paused
-    })
-    .await?;
+    let (client, job) = job.find().await?;
+    let job = client.admin().resume_job(job).await?;
     message!("resumed job {}", job.job.name.clone());
     job.reason()
         .iter()
@@ -152,126 +133,35 @@ pub(super) async fn resume(
     Ok(())
 }
 
-/// Returns when no transaction of the job is open.
-async fn stop(client: &Client, job: JobDescription) -> Result<JobDescription, CommandError> {
-    client
-        .admin()
-        .set_job_paused(&job.job.group(), true, false)
-        .await?;
-    wait_for(client, job, "paused", |_, it| {
-        it.status.state == JobState::Paused
-    })
-    .await
-}
-
-/// Waits until the leader of each partition has carried out a change.
-async fn wait_for(
-    client: &Client,
-    mut job: JobDescription,
-    done: &str,
-    is_done: impl Fn(i32, &JobPartition) -> bool,
-) -> Result<JobDescription, CommandError> {
-    let deadline = Instant::now() + WAIT_MAX;
-    loop {
-        job = client.admin().describe_job(job.job).await?;
-        let Some((number, late)) = (0..)
-            .zip(job.partitions.iter().chain(&job.redrives))
-            // A job that stands by carries out the change after the promotion.
-            .find(|(number, it)| !is_done(*number, it) && !it.status.stands_by())
-        else {
-            return Ok(job);
-        };
-        if Instant::now() >= deadline {
-            let reason = escaped(
-                late.status
-                    .reason
-                    .as_deref()
-                    .unwrap_or("check `ottla cluster health`"),
-            );
-            return Err(CommandError::Failed(format!(
-                "the change is stored, but the job has not yet {done} in partition {number}: {reason}"
-            )));
-        }
-        sleep(CHECK_INTERVAL).await;
-    }
-}
-
 impl SkipRecordArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (client, job) = self.job.find().await?;
-        if job.missed().is_some() && self.records.is_empty() {
-            return skip_missed(&client, job, &self.confirm).await;
-        }
-        let rejected = (0..)
-            .zip(&job.partitions)
-            .filter_map(|(number, it)| Some((number, it.status.rejected_offset?)));
-        let (mut chosen, name) = (Vec::from_iter(rejected), job.job.name.clone());
-        if let Some((partition, offset)) = self.records.iter().find(|it| !chosen.contains(it)) {
-            return Err(CommandError::Failed(format!(
-                "job {name} is not waiting at {partition}:{offset}: see `ottla job describe {name}`"
-            )));
-        }
-        chosen.retain(|it| self.records.is_empty() || self.records.contains(it));
-        if chosen.is_empty() {
-            return Err(CommandError::Failed(format!(
-                "job {name} is not waiting at a rejected record, so there is nothing to skip"
-            )));
-        }
-        let list = Vec::from_iter(
-            chosen
-                .iter()
-                .map(|(partition, offset)| format!("{partition}:{offset}")),
-        )
-        .join(",");
-        let what = format!(
-            "the {} at {list} of {}",
-            if chosen.len() == 1 {
-                "record"
-            } else {
-                "records"
-            },
-            job.job.topic
-        );
-        self.confirm
-            .ask_on_cluster(&client, &format!("drop {what} without delivering"))?;
-        let group = ConfigResource::Group(job.job.group());
-        client
-            .admin()
-            .alter_configs(&group, &[alteration(SKIP, Some(&list))], false)
-            .await?;
-        let has_passed = |number, it: &JobPartition| {
-            it.status
-                .rejected_offset
-                .is_none_or(|offset| !chosen.contains(&(number, offset)))
+        let skip = JobSkip::plan(&job, &self.records)?;
+        let (name, what) = (job.job.name.clone(), skip.describe(&job.job));
+        let question = match skip {
+            JobSkip::Missed => format!("continue job {name} without {what}"),
+            JobSkip::Records(_) => format!("drop {what} without delivering"),
         };
-        wait_for(&client, job, "skipped the record", has_passed).await?;
-        // The skip must not apply again, for example after the job's offsets have been reset.
-        client
-            .admin()
-            .alter_configs(&group, &[alteration(SKIP, None)], false)
-            .await?;
-        message!("skipped {what}");
+        self.confirm.ask_on_cluster(&client, &question)?;
+        let state = client.admin().skip_in_job(job, &skip).await?.state();
+        match (skip, state) {
+            (JobSkip::Records(_), _) => message!("skipped {what}"),
+            (JobSkip::Missed, JobState::Paused) => {
+                message!("`ottla job resume {name}` will {question}")
+            }
+            (JobSkip::Missed, _) => message!("continued job {name} without {what}"),
+        }
         Ok(())
     }
 }
 
-async fn skip_missed(
-    client: &Client,
-    job: JobDescription,
-    confirm: &ConfirmOrDryRunArgs,
-) -> Result<(), CommandError> {
-    let (name, group) = (job.job.name.clone(), ConfigResource::Group(job.job.group()));
-    let what = format!("job {name} without the records that it has missed");
-    confirm.ask_on_cluster(client, &format!("continue {what}"))?;
-    let change = [alteration(MISSED, None)];
-    client.admin().alter_configs(&group, &change, false).await?;
-    let missed = job.missed().map(str::to_owned);
-    let job = wait_for(client, job, "continued", |_, it| it.status.missed != missed).await?;
-    match job.state() {
-        JobState::Paused => message!("`ottla job resume {name}` will continue {what}"),
-        _ => message!("continued {what}"),
+impl From<JobChangeError> for CommandError {
+    fn from(error: JobChangeError) -> CommandError {
+        match error {
+            JobChangeError::Client(error) => error.into(),
+            other => CommandError::Failed(other.to_string()),
+        }
     }
-    Ok(())
 }
 
 impl DeleteJobArgs {
@@ -288,10 +178,13 @@ impl DeleteJobArgs {
         admin.alter_configs(&defining, &removals, true).await?;
         self.confirm.ask_on_cluster(
             &client,
-            &format!("delete job {name} with {}", pending(job.pending_records())),
+            &format!(
+                "delete job {name} with {}",
+                pending_text(job.pending_records())
+            ),
         )?;
         // A last transaction could otherwise commit a position after the group is deleted.
-        stop(&client, job).await?;
+        client.admin().pause_job(job.job).await?;
         admin.alter_configs(&defining, &removals, false).await?;
         delete_position(&client, &group).await.map_err(|error| {
             CommandError::Failed(format!(

@@ -18,4 +18,4 @@ mod transfer;
 
 pub(crate) use retry::RetryCommand;
 pub(crate) use run::{JobArgs, JobCommand, JobOfKindCommand};
-pub(crate) use show::{ListJobsArgs, stopped_jobs, warn_of_pending_records};
+pub(crate) use show::{ListJobsArgs, warn_of_pending_records};

@@ -1,25 +1,21 @@
 //! `ottla job list` and `ottla job describe`.
 
 use clap::Args;
-use futures::StreamExt;
 use ottla_client::admin::JobDescription;
 use ottla_client::{Client, ClientError};
 use ottla_platform::clock;
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, TableStatus};
+use ottla_protocol::extensions::jobs::TableStatus;
 use serde_json::{Value, json};
 
 use super::run::JobArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
-use crate::findings::{CheckFinding, FindingSeverity};
 use crate::outcomes::report_each;
 use crate::output::Output;
-use crate::quantities::{counted, format_bytes};
+use crate::quantities::format_bytes;
 use crate::timestamps::describe_timestamp;
-
-const JOBS_IN_FLIGHT_MAX: usize = 16;
 
 /// List the jobs with their states and pending records
 #[derive(Args, Debug)]
@@ -162,51 +158,10 @@ impl DescribeJobArgs {
 
 /// Says which jobs lose records or stop if these topics are deleted. Errors are left to the deletion that follows.
 pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
-    for job in client.admin().jobs().await.unwrap_or_default() {
-        let (name, topic, target) = (job.name.clone(), job.topic.clone(), escaped(job.target()));
-        if topics.contains(&&*topic) {
-            let is_forwarding = job.kind == JobKind::Forward;
-            let count = client
-                .admin()
-                .describe_job(job)
-                .await
-                .ok()
-                .and_then(|it| it.pending_records());
-            if !is_forwarding {
-                message!(
-                    "job {name} reads {topic} and has {}; it will wait until that topic exists again",
-                    pending(count)
-                );
-            } else if count != Some(0) {
-                message!(
-                    "{topic} has {} that will not be forwarded to {target}",
-                    pending(count)
-                );
-            }
-        } else if let Some(needed) = job.written_topics().find(|it| topics.contains(it)) {
-            message!(
-                "job {name} writes to {}, and will wait until that topic exists again",
-                escaped(needed)
-            );
-        }
+    let jobs = client.admin().jobs().await.unwrap_or_default();
+    for warning in client.admin().deletion_warnings(jobs, topics).await {
+        message!("{warning}");
     }
-}
-
-/// The jobs that have missed records, or that are waiting or paused, for `ottla cluster health`.
-pub(crate) async fn stopped_jobs(client: &Client) -> Result<Vec<CheckFinding>, ClientError> {
-    let jobs = describe_all(client, None).await?.into_iter().flatten();
-    let (missing, mut others): (Vec<_>, Vec<_>) = jobs.partition(|it| it.missed().is_some());
-    others.retain(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
-    let names = |jobs: Vec<JobDescription>| jobs.into_iter().map(|it| it.job.name).collect();
-    let missed = FindingSeverity::Warning.finding(
-        "jobs-missed",
-        "these jobs have stopped, because retention or compaction could not wait for them any longer",
-        "run `ottla job describe JOB` to see what is missing, and `ottla job skip JOB` to continue",
-    );
-    let reason = "these jobs are not delivering their records";
-    let stopped = FindingSeverity::Note.finding("jobs", reason, "run `ottla job list` to see why");
-    let found = [missed.about(names(missing)), stopped.about(names(others))];
-    Ok(found.into_iter().flatten().collect())
 }
 
 async fn describe_all(
@@ -216,14 +171,7 @@ async fn describe_all(
     let admin = client.admin();
     let mut jobs = admin.jobs().await?;
     jobs.retain(|it| kind.is_none_or(|kind| kind == it.kind));
-    let jobs = futures::stream::iter(jobs).map(|it| admin.describe_job(it));
-    Ok(jobs.buffered(JOBS_IN_FLIGHT_MAX).collect().await)
-}
-
-pub(super) fn pending(count: Option<u64>) -> String {
-    count.map_or("an unknown number of pending records".to_owned(), |it| {
-        counted(it, "pending record")
-    })
+    Ok(admin.describe_jobs(jobs).await)
 }
 
 fn or_dash(value: Option<impl ToString>) -> String {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use ottla_client::health::STALLED_ADVICE;
 use ottla_client::{Client, TopicPartition};
 use ottla_protocol::extensions::backlog_report::CopyProgress;
 use tokio::time::timeout;
@@ -14,9 +15,6 @@ use crate::findings::some_of;
 use crate::quantities::{counted, format_bytes};
 
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(3);
-
-pub(in crate::commands) const STALLED_ADVICE: &str = "raise the throttle above the partitions' produce rate, start the \
-    brokers of the new replicas and make room on their disks, or run `ottla partition cancel`";
 
 /// Empty for Kafka, which does not report it.
 pub(super) async fn copies(client: &Client) -> BTreeMap<TopicPartition, CopyProgress> {

@@ -278,7 +278,10 @@ impl ListMovesArgs {
         output.table(&heads, &rows)?;
         output.finish()?;
         if copies.values().any(|it| it.is_stalled) {
-            message!("to let a stalled move finish, {}", progress::STALLED_ADVICE);
+            message!(
+                "to let a stalled move finish, {}",
+                ottla_client::health::STALLED_ADVICE
+            );
         }
         Ok(())
     }

@@ -2,6 +2,8 @@
 
 use clap::Args;
 
+use ottla_client::health::ClusterSurvey;
+
 use super::forecast::{CapacityForecast, forecast};
 use super::load::LoadSampleArgs;
 use crate::durations::format_seconds;
@@ -9,7 +11,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::own_tenants::OwnedNames;
 use crate::quantities::{counted, format_bytes};
-use crate::survey::{ClusterSurvey, SurveyArgs};
+use crate::survey::SurveyArgs;
 use crate::table;
 
 const TOPICS_SHOWN_MAX: usize = 10;

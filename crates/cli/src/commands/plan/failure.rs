@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use clap::Args;
+use ottla_client::health::ClusterSurvey;
 use ottla_protocol::NodeId;
 
 use super::impact::{FailureImpact, impact};
@@ -12,7 +13,7 @@ use crate::failure::CommandError;
 use crate::findings::{self, CheckFinding};
 use crate::output::Output;
 use crate::quantities::format_bytes;
-use crate::survey::{ClusterSurvey, SurveyArgs};
+use crate::survey::SurveyArgs;
 use crate::table;
 
 /// Show what would happen now if a broker or a rack failed

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 
 use ottla_client::TopicPartition;
 use ottla_client::admin::LogDirDescription;
+use ottla_client::health::{ClusterSurvey, TopicLimits};
 use ottla_protocol::NodeId;
 use serde::Serialize;
 
 use super::load::PartitionLoad;
-use crate::survey::{ClusterSurvey, TopicLimits};
 
 /// The share of a disk that is planned with.
 const FILL_MAX: f64 = 0.8;
@@ -209,7 +209,7 @@ fn brokers_needed(brokers: &[BrokerForecast], replicas_max: usize) -> Option<u64
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::survey::testing::{GIB, three_brokers};
+    use ottla_client::health::testing::{GIB, three_brokers};
 
     const MIB: f64 = 1024.0 * 1024.0;
 

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_client::health::ClusterSurvey;
 use ottla_protocol::NodeId;
 use serde::Serialize;
 
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::Critical;
 use crate::quantities::counted;
-use crate::survey::ClusterSurvey;
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct FailureImpact {
@@ -98,7 +98,10 @@ pub(super) fn impact(
             .unwrap_or(left[0]);
         *impact.leaders.entry(leader.0).or_default() += 1;
     }
-    impact.others_have_room = survey.layout().model(|_| false).vacate(lost).is_ok();
+    impact.others_have_room = crate::survey::layout_of(survey)
+        .model(|_| false)
+        .vacate(lost)
+        .is_ok();
     impact.metadata_has_majority = survey.quorum.as_ref().ok().map(|quorum| {
         let missing = &survey.missing_voters() | lost;
         let left = || {
@@ -183,7 +186,7 @@ mod tests {
     use ottla_protocol::extensions::network_report::BrokenConnection;
 
     use super::*;
-    use crate::survey::testing::{GIB, nodes, three_brokers};
+    use ottla_client::health::testing::{GIB, nodes, three_brokers};
 
     fn without(survey: &ClusterSurvey, lost: &[i32]) -> FailureImpact {
         impact(

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use ottla_client::TopicPartition;
 use ottla_client::admin::LinkDescription;
+use ottla_client::health::link_checks::is_overdue;
+use ottla_client::health::{ClusterSurvey, Unanswered};
 use ottla_client::text::durations::format_seconds;
 use ottla_client::text::escape::shell_word;
 use ottla_protocol::NodeId;
@@ -13,10 +15,8 @@ use serde::Serialize;
 use super::majority::brokers;
 use super::plan;
 use super::stuck::StuckRestore;
-use crate::commands::cluster::link_checks::is_overdue;
 use crate::escape::escaped;
 use crate::findings::some_of;
-use crate::survey::{ClusterSurvey, Unanswered};
 
 const FAILOVER_LOSS: &str =
     "the records that the standby has not copied yet, which the dry run shows";
@@ -199,7 +199,7 @@ impl Incident {
     fn waiting(&self, down: &[NodeId]) -> WayBack {
         let step = if !down.is_empty() {
             format!(
-                "Start {} without emptying a disk, or repair the network.",
+                "Start {} without emptying a disk, or repair the network. A disk that `ottla recover majority` has declared lost cannot return.",
                 brokers(down)
             )
         } else if !self.stuck.is_empty() {
@@ -285,12 +285,19 @@ impl Incident {
                     .get(it.as_str())
                     .is_none_or(|it| it.is_in_store)
             });
-        let details = Vec::from_iter((!lacking.is_empty()).then(|| {
+        let mut details = Vec::from_iter((!lacking.is_empty()).then(|| {
             format!(
                 "The store has no records of these topics: {}.",
                 some_of(&lacking)
             )
         }));
+        if !affected.is_empty() && !stored.is_empty() && !self.lacks_quorum() {
+            details.push(
+                "No round of backups is complete while a partition has no leader. If it cannot return, delete its topic after \
+                 the restore. To keep the name and the groups' offsets, delete it first, and restore it without --as."
+                    .to_owned(),
+            );
+        }
         let commands = if self.lacks_quorum() {
             let url = self
                 .store_url

@@ -3,13 +3,14 @@
 use clap::Args;
 use ottla_client::Client;
 use ottla_client::admin::ConfigResource;
+use ottla_client::health::ClusterSurvey;
+use ottla_client::health::link_checks;
 
 use super::advice::{Advice, Incident};
 use super::stuck::StuckRestore;
-use crate::commands::cluster::link_checks;
 use crate::failure::CommandError;
 use crate::output::Output;
-use crate::survey::{ClusterSurvey, SurveyArgs};
+use crate::survey::SurveyArgs;
 
 #[derive(Args, Debug)]
 pub(super) struct AdvisorArgs {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use ottla_client::admin::{PasswordChange, ScramAlteration};
+use ottla_client::admin::PasswordChange;
 use serde_json::json;
 
 use super::create::{IterationsArg, parse_name};
@@ -16,7 +16,7 @@ use crate::permissions::require_security_admin;
 
 /// Change a user's password, for all mechanisms that the user has
 ///
-/// Connections that have already authenticated stay open.
+/// Users can change their own password without a permission. Connections that have already authenticated stay open.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -54,27 +54,25 @@ impl ChangePasswordArgs {
         if self.dry_run {
             require_security_admin(&client).await?;
         }
-        let users = client.admin().describe_scram_users().await?;
         let shown = escaped(&self.name);
-        let user = users.into_iter().find(|user| user.name == self.name);
+        let user = client.admin().describe_scram_user(&self.name).await?;
         let user = user.ok_or_else(|| {
             CommandError::Failed(format!(
                 "user {shown} does not exist: create the user with `ottla user create`"
             ))
         })?;
         if !self.dry_run {
-            // An old password for another mechanism would stay valid.
-            let alterations = user.mechanisms.keys().map(|mechanism| ScramAlteration {
-                user: self.name.clone(),
-                mechanism: *mechanism,
-                password: PasswordChange::Set {
-                    password: password.clone(),
-                    iterations: self.iterations.get(),
-                },
-            });
-            let alterations: Vec<ScramAlteration> = alterations.collect();
-            let outcomes = client.admin().alter_scram_users(&alterations).await?;
-            outcomes.into_values().collect::<Result<(), _>>()?;
+            let iterations = self.iterations.get();
+            client
+                .admin()
+                .change_password(
+                    &user,
+                    &PasswordChange::Set {
+                        password,
+                        iterations,
+                    },
+                )
+                .await?;
         }
         let mechanisms: Vec<&str> = user.mechanisms.keys().map(|it| it.name()).collect();
         if self.json {

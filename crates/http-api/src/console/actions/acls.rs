@@ -4,17 +4,20 @@ use std::net::IpAddr;
 
 use maud::{Markup, html};
 use ottla_client::admin::{AclBinding, AclBindingFilter};
+use ottla_client::text::principals::check_principal_type;
 use ottla_metadata::acl::{
     ANY_NAME, AclEntry, AclHost, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
 };
 
+use super::preview::Preview;
 use super::steps::{ConsoleAction, at_this_broker, choice_field, text_field};
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
-use crate::console::pages::acls::acl_cells;
+use crate::console::pages::acls::{acl_cells, read_acls};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::visit::PageRequest;
+use crate::console::widgets::warning;
 
 const ANY_HOST: &str = "*";
 
@@ -70,6 +73,7 @@ impl ConsoleAction for AddAclAction {
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
         let mut acl = entry(visit, str::trim)?;
         acl.principal = with_type(&acl.principal);
+        check_principal_type(&acl.principal).map_err(PageError::sentence)?;
         match acl.resource_type {
             ResourceType::Cluster => {
                 (acl.resource_name, acl.pattern_type) =
@@ -105,8 +109,14 @@ impl ConsoleAction for AddAclAction {
         Err(PageError::invalid(problem))
     }
 
-    async fn review(&self, _: &PageRequest) -> Result<Markup, PageError> {
-        Ok(summary("This ACL will be added:", &self.0))
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
+        if known_acls(visit)
+            .await
+            .is_some_and(|all| all.contains(&self.0))
+        {
+            return Err(PageError::invalid("This ACL already exists."));
+        }
+        Ok(Preview::of(summary("This ACL will be added:", &self.0)))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -148,8 +158,22 @@ impl ConsoleAction for RemoveAclAction {
         entry(visit, |text| text).map(RemoveAclAction)
     }
 
-    async fn review(&self, _: &PageRequest) -> Result<Markup, PageError> {
-        Ok(summary("This ACL will be removed:", &self.0))
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
+        let all = known_acls(visit).await;
+        if all.as_ref().is_some_and(|all| !all.contains(&self.0)) {
+            return Err(PageError::invalid("The ACL does not exist."));
+        }
+        let managing = Vec::from_iter(all.into_iter().flatten().filter(|it| {
+            it.resource_type == ResourceType::Cluster
+                && it.permission == Permission::Allow
+                && matches!(it.operation, Operation::All | Operation::Alter)
+        }));
+        Ok(Preview::of(html! {
+            (summary("This ACL will be removed:", &self.0))
+            @if managing == [self.0.clone()] {
+                (warning("This is the last ACL that allows anyone to manage the cluster's ACLs. Without it, only a super user can add it again."))
+            }
+        }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -181,6 +205,13 @@ impl ConsoleAction for RemoveAclAction {
     fn origin(_: &PageRequest) -> String {
         paths::ACLS.to_owned()
     }
+}
+
+/// `None` if the visitor cannot list them.
+async fn known_acls(visit: &PageRequest) -> Option<Vec<AclEntry>> {
+    (visit.broker().security.authorizer.is_enabled() && visit.may_administer(Operation::Describe))
+        .then_some(())?;
+    read_acls(visit).await.ok()
 }
 
 fn entry(visit: &PageRequest, tidy: fn(&str) -> &str) -> Result<AclEntry, PageError> {

@@ -3,11 +3,16 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use ottla_client::TopicPartition;
 use ottla_client::offsets::positions::{committed, is_share};
 use ottla_client::offsets::reset::{OffsetReset, PlannedOffset, ResetError};
 use ottla_client::offsets::target::{ResetTarget, parse_to};
+use ottla_protocol::Offset;
 
-use super::steps::{ConsoleAction, at_this_broker, choice_field, named, text_field};
+use super::preview::{Preview, outdated};
+use super::steps::{
+    CONFIRMATION_FORM, ConsoleAction, at_this_broker, choice_field, named, text_field, time_field,
+};
 use crate::console::error::PageError;
 use crate::console::figures::partitions_of;
 use crate::console::layout::ConsoleSection;
@@ -19,6 +24,8 @@ use crate::console::text::{counted, number, number_or_dash, shown};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{understood_time, warning};
 
+/// The field with the offsets of the review.
+const REVIEWED: &str = "offsets";
 const PLANNED_ROWS_MAX: usize = 100;
 
 pub(super) struct ResetOffsetsAction {
@@ -35,10 +42,7 @@ pub(super) struct ResetOffsetsAction {
 pub(super) struct DeleteGroupAction(String);
 
 impl ResetOffsetsAction {
-    async fn plan<'a>(
-        &'a self,
-        visit: &'a PageRequest,
-    ) -> Result<(OffsetReset<'a>, Vec<PlannedOffset>), PageError> {
+    async fn plan(&self, visit: &PageRequest) -> Result<Vec<PlannedOffset>, PageError> {
         let reset = OffsetReset::of(visit.client(), &self.group).await?;
         let partitions = match &self.topic {
             Some(name) => {
@@ -53,15 +57,14 @@ impl ResetOffsetsAction {
                 }
                 chosen
             }
-            None => reset.committed_partitions(),
+            None => reset.partitions_of_its_topics(&self.target).await?,
         };
         if partitions.is_empty() {
             return Err(PageError::invalid("The group has no committed offsets."));
         }
-        let plan = reset
+        Ok(reset
             .plan(partitions, &self.target, visit.broker().clock.now_ms())
-            .await?;
-        Ok((reset, plan))
+            .await?)
     }
 }
 
@@ -82,7 +85,7 @@ impl ConsoleAction for ResetOffsetsAction {
             @if !group.members.is_empty() { (warning("The group has active members. Stop its consumers first.")) }
             (choice_field("topic", "Topic", &topics, visit.query.get("topic")))
             (text_field(visit, "partition", "Partition", "Leave this empty to reset all partitions."))
-            (text_field(visit, "to", "Position", "Enter earliest, latest, an offset, a time such as \
+            (time_field(visit, "to", "Position", "Enter earliest, latest, an offset, a time such as \
                  2026-11-23T10:00:00Z or -2h, or a shift such as +1 or -100."))
         })
     }
@@ -111,11 +114,22 @@ impl ConsoleAction for ResetOffsetsAction {
         })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
-        let (_, plan) = self.plan(visit).await?;
-        Ok(html! {
-            p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". \
-                 The offsets are recalculated when you confirm, so they may differ from this preview:" }
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
+        let plan = self.plan(visit).await?;
+        let id_of = |step: &PlannedOffset| visit.image.topic(&step.partition.topic).map(|it| it.id);
+        let basis = plan
+            .iter()
+            .map(|it| format!("{} {:?} {:?}", it.partition, id_of(it), it.from));
+        let offsets = plan.iter().map(|it| {
+            format!(
+                "{}:{}:{}",
+                it.partition.topic, it.partition.partition, it.to
+            )
+        });
+        let offsets = Vec::from_iter(offsets).join(" ");
+        let effects = html! {
+            p { "The group " (named(&self.group)) " will get these offsets in " (counted(plan.len(), "partition")) ":" }
+            input type="hidden" form=(CONFIRMATION_FORM) name=(REVIEWED) value=(offsets);
             @if let ResetTarget::Moment(text) = &self.target { (understood_time(visit, text)) }
             .card.scrolls tabindex="0" role="region" aria-label="new offsets" { table {
                 thead { tr {
@@ -130,6 +144,10 @@ impl ConsoleAction for ResetOffsetsAction {
                 } } }
             } }
             @if plan.len() > PLANNED_ROWS_MAX { p.footnote { "And " (number(plan.len() - PLANNED_ROWS_MAX)) " more." } }
+        };
+        Ok(Preview {
+            effects,
+            basis: basis.collect(),
         })
     }
 
@@ -154,7 +172,20 @@ impl ConsoleAction for ResetOffsetsAction {
     }
 
     async fn run(&self, visit: &PageRequest) -> Result<String, PageError> {
-        let (reset, plan) = self.plan(visit).await?;
+        let step = |text: &str| {
+            let (topic, rest) = text.split_once(':')?;
+            let (partition, to) = rest.split_once(':')?;
+            let partition = TopicPartition::new(topic, partition.parse().ok()?);
+            Some(PlannedOffset {
+                partition,
+                from: None,
+                to: Offset(to.parse().ok().filter(|it| *it >= 0)?),
+                warning: None,
+            })
+        };
+        let reset = OffsetReset::of(visit.client(), &self.group).await?;
+        let plan: Option<Vec<_>> = visit.form.get(REVIEWED).split(' ').map(step).collect();
+        let plan = plan.ok_or_else(outdated)?;
         reset
             .commit(&plan)
             .await?
@@ -186,13 +217,14 @@ impl ConsoleAction for DeleteGroupAction {
         Ok(DeleteGroupAction(visit.segment("name")?.to_owned()))
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let group = visible_group(visit, &self.0).await?;
-        Ok(html! {
+        visit.client().admin().check_is_not_of_job(&self.0).await?;
+        Ok(Preview::of(html! {
             p { "The group " (named(&self.0)) " and its committed offsets will be deleted. This \
                  cannot be undone." }
             @if !group.members.is_empty() { (warning("The group has active members. Stop its consumers first.")) }
-        })
+        }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {

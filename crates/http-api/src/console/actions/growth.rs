@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::html;
 use ottla_protocol::extensions::growth::GrowthState;
 
+use super::preview::Preview;
 use super::steps::{ConsoleAction, at_this_broker, count_in, named};
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
@@ -56,15 +57,15 @@ impl ConsoleAction for GrowTopicAction {
         })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         self.check(visit)?;
-        Ok(html! {
+        Ok(Preview::of(html! {
             p {
                 "The topic " (named(&self.topic)) " will have " (self.total) " partitions. Active consumer groups keep the order of \
                  each key: they get records from a new partition only after they have read the older records of its keys."
             }
             (warning("Partitions cannot be removed later. Records with moved keys are delayed once, and the topic's clients reconnect."))
-        })
+        }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {

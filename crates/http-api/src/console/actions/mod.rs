@@ -1,9 +1,10 @@
-//! What users can change. [`steps`] leads through an action: its form, what it would do, and its confirmation.
+//! What users can change. [`steps`] leads through an action: its form, its [`preview`], and its confirmation.
 
 pub(super) mod acls;
 mod groups;
 mod growth;
 mod jobs;
+pub(super) mod preview;
 mod resend;
 pub(super) mod schemas;
 mod settings;

@@ -1,24 +1,40 @@
 //! Sending a record again, with its key, value and headers, to the same or another topic.
 
 use maud::{Markup, html};
+use ottla_client::admin::TransactionOutcome;
 use ottla_client::{ProducerRecord, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
+use ottla_record_formats::{DecodedRecord, RecordFormats};
 
+use super::preview::Preview;
 use super::steps::{ConsoleAction, at_this_broker, line_field, named};
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
-use crate::console::messages::produce::send;
 use crate::console::messages::query::{RECORD, readable_topic, record_position};
-use crate::console::pages::topic::visible_topic;
+use crate::console::messages::record::{SHOWN_BYTES_MAX, ShownRecord};
+use crate::console::messages::writing::{check, send};
+use crate::console::pages::topic::{topic_config, visible_topic};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::visit::PageRequest;
+use crate::console::widgets::warning;
 
 pub(super) struct ResendRecordAction {
     source: TopicPartition,
     offset: Offset,
     target: String,
+}
+
+type Header<'a> = (&'a str, Option<&'a [u8]>);
+
+fn headers_of(record: &Record) -> Result<Vec<Header<'_>>, PageError> {
+    let headers = record
+        .headers
+        .iter()
+        .map(|it| Some((str::from_utf8(&it.key).ok()?, it.value.as_deref())));
+    let headers: Option<_> = headers.collect();
+    headers.ok_or_else(|| PageError::invalid("The name of a header is not valid UTF-8."))
 }
 
 impl ResendRecordAction {
@@ -27,15 +43,29 @@ impl ResendRecordAction {
         (*self.source.topic == self.target).then_some(self.source.partition)
     }
 
-    async fn record(&self, visit: &PageRequest) -> Result<Record, PageError> {
+    fn copy_of<'a>(&'a self, record: &'a Record, headers: &'a [Header<'a>]) -> ProducerRecord<'a> {
+        ProducerRecord {
+            topic: &self.target,
+            partition: self.partition(),
+            timestamp: None,
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers,
+        }
+    }
+
+    async fn record(&self, visit: &PageRequest) -> Result<(Record, TransactionOutcome), PageError> {
         visible_topic(visit, &self.target)?;
         let (admin, offset) = (visit.client().admin(), self.offset);
-        let batches = admin.read_one_batch(&self.source, offset).await?.batches;
+        let batches = admin
+            .read_batches_with_outcomes(&self.source, offset)
+            .await?;
+        let outcome = batches.first().map(|it| it.1);
         let readers = visit.broker().fetches.readers.clone();
         let find = move || {
-            let batch = batches
+            let (batch, _) = batches
                 .first()
-                .filter(|it| !it.header.attributes.is_control())?;
+                .filter(|it| !it.0.header.attributes.is_control())?;
             readers
                 .records(batch, offset)
                 .and_then(|mut it| it.next().transpose())
@@ -44,7 +74,7 @@ impl ResendRecordAction {
         let found = visit.broker().schemas.run(find).await.flatten().transpose();
         let found =
             found.map_err(|it| PageError::invalid(format!("The record cannot be read: {it}.")))?;
-        let found = found.filter(|it| it.offset == offset);
+        let found = found.filter(|it| it.offset == offset).zip(outcome);
         found.ok_or_else(|| PageError::invalid("There is no record at this offset."))
     }
 }
@@ -72,13 +102,38 @@ impl ConsoleAction for ResendRecordAction {
         })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
-        self.record(visit).await?;
-        Ok(html! { p {
-            "A copy of the record at offset " (self.offset.0) " of " (named(&self.source.to_string()))
-            " will be written to " (named(&self.target)) ", with the same key, value and headers, and with a new \
-             timestamp. Every consumer of that topic will receive it."
-        } })
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
+        let (record, outcome) = self.record(visit).await?;
+        let headers = headers_of(&record)?;
+        let copy = self.copy_of(&record, &headers);
+        let partition = check(visit, &copy).await?;
+        let is_compacted = topic_config(visit, visible_topic(visit, &self.target)?)
+            .cleanup
+            .compact;
+        let (admission, source, original) =
+            (visit.admission.clone(), self.source.clone(), record.clone());
+        let fields = visit.broker().schemas.run(move || {
+            let decoded = DecodedRecord::new(
+                (&source.topic, source.partition),
+                &original,
+                RecordFormats::default(),
+                &admission,
+            );
+            ShownRecord::new(&admission, decoded).fields(SHOWN_BYTES_MAX)
+        });
+        let effects = html! {
+            p {
+                "A copy of the record at offset " (self.offset.0) " of " (named(&self.source.to_string()))
+                " will be written to " @if let Some(partition) = partition { "partition " (partition) " of " } (named(&self.target))
+                ", with the same key, value and headers, and with a new timestamp. Every consumer of that topic will receive it."
+            }
+            @if matches!(outcome, TransactionOutcome::Aborted | TransactionOutcome::Undecided) {
+                (warning("The transaction of this record has not been committed. The copy will count as committed."))
+            }
+            @if is_compacted { (warning("The target is compacted, so the copy will replace any newer value of its key.")) }
+            .record { dl { (fields.await.unwrap_or_default()) } }
+        };
+        Ok(Preview::of(effects))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -95,23 +150,8 @@ impl ConsoleAction for ResendRecordAction {
     }
 
     async fn run(&self, visit: &PageRequest) -> Result<String, PageError> {
-        let record = self.record(visit).await?;
-        let headers = record
-            .headers
-            .iter()
-            .map(|it| Some((str::from_utf8(&it.key).ok()?, it.value.as_deref())));
-        let headers: Option<Vec<_>> = headers.collect();
-        let headers = headers
-            .ok_or_else(|| PageError::invalid("The name of a header is not valid UTF-8."))?;
-        let copy = ProducerRecord {
-            topic: &self.target,
-            partition: self.partition(),
-            timestamp: None,
-            key: record.key.as_deref(),
-            value: record.value.as_deref(),
-            headers: &headers,
-        };
-        send(visit, copy).await
+        let (record, _) = self.record(visit).await?;
+        send(visit, self.copy_of(&record, &headers_of(&record)?)).await
     }
 
     fn origin(visit: &PageRequest) -> String {

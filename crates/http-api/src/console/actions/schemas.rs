@@ -6,6 +6,7 @@ use hyper::{Method, Request};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
+use super::preview::Preview;
 use super::steps::{ConsoleAction, choice_field, named};
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
@@ -65,11 +66,11 @@ impl ConsoleAction for SetCompatibilityAction {
         })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         visible_subject(visit, &self.subject)?;
-        Ok(
+        Ok(Preview::of(
             html! { p { "New versions of " (named(&self.subject)) " will be checked with the compatibility level " (self.level) "." } },
-        )
+        ))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -112,15 +113,15 @@ impl ConsoleAction for DeleteSubjectAction {
         Ok(DeleteSubjectAction(visit.segment("name")?.to_owned()))
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let (subject, _) = visible_subject(visit, &self.0)?;
         let versions = counted(
             visit.image.registry().live_versions(&subject).count(),
             "version",
         );
-        Ok(html! {
+        Ok(Preview::of(html! {
             p { "The subject " (named(&self.0)) " will be soft-deleted, including its " (versions) ". Consumers can still fetch the schemas by ID." }
-        })
+        }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {

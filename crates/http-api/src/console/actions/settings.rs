@@ -5,14 +5,18 @@ use std::slice;
 use maud::{Markup, html};
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use ottla_client::text::quantities::without_unit;
+use ottla_metadata::image::{ConfigResourceId, ResourceType};
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::job_definition::FUNCTION_JQ;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
-use super::steps::{ConsoleAction, at_this_broker, choice_field, named, text_field};
+use super::preview::Preview;
+use super::steps::{ConsoleAction, area_field, at_this_broker, choice_field, named, text_field};
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
-use crate::console::text::shown_message;
+use crate::console::text::{shown_lines, shown_message};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::warning;
 
@@ -43,6 +47,29 @@ pub(super) fn check_not_secret(setting: &str) -> Result<(), PageError> {
     }
 }
 
+/// Browsers change the ends of lines, so a value that differs in nothing else stays as it is stored.
+fn entered_value(
+    visit: &PageRequest,
+    resource: &ConfigResource,
+    setting: &str,
+) -> Result<String, PageError> {
+    let plain = |text: &str| text.replace("\r\n", "\n").replace('\r', "\n");
+    let entered = plain(visit.query.get("value"));
+    let id = match resource {
+        ConfigResource::Topic(name) => Some((ResourceType::Topic, name)),
+        ConfigResource::Group(name) => Some((ResourceType::Group, name)),
+        _ => None,
+    };
+    let id = id.map(|(kind, name)| ConfigResourceId {
+        kind,
+        name: name.clone(),
+    });
+    match id.and_then(|id| visit.image.config(&id)?.get(setting)) {
+        Some(stored) if plain(stored) == entered => Ok(stored.clone()),
+        _ => without_unit(setting, entered.trim()).map_err(PageError::invalid),
+    }
+}
+
 impl ChangeSettingAction {
     async fn send(&self, visit: &PageRequest, validate_only: bool) -> Result<(), PageError> {
         let (admin, changes) = (visit.client().admin(), slice::from_ref(&self.change));
@@ -66,7 +93,12 @@ impl ConsoleAction for ChangeSettingAction {
                 input type="hidden" name="kind" value=(kind);
             }
             (text_field(visit, "setting", "Setting", ""))
-            (text_field(visit, "value", "Value", "Times and sizes may have a unit, such as 7d or 1G."))
+            @let value = visit.query.get("value");
+            @if value.contains(['\n', '\r']) || visit.query.get("setting") == FUNCTION_JQ {
+                (area_field("value", "Value", (value, 10), ""))
+            } @else {
+                (text_field(visit, "value", "Value", "Times and sizes may have a unit, such as 7d or 1G."))
+            }
             label.switch { input type="checkbox" name="unset" checked[visit.query.has("unset")]; "Use the default instead" }
         })
     }
@@ -87,13 +119,7 @@ impl ConsoleAction for ChangeSettingAction {
         let operation = if visit.query.has("unset") {
             ConfigOperation::Unset
         } else {
-            ConfigOperation::Set(
-                without_unit(
-                    visit.query.get("setting").trim(),
-                    visit.query.get("value").trim(),
-                )
-                .map_err(PageError::invalid)?,
-            )
+            ConfigOperation::Set(entered_value(visit, &resource, setting)?)
         };
         let change = AlterConfigOp {
             name: setting.to_owned(),
@@ -102,16 +128,27 @@ impl ConsoleAction for ChangeSettingAction {
         Ok(ChangeSettingAction { resource, change })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         self.send(visit, true).await?;
         let (admin, changes) = (visit.client().admin(), slice::from_ref(&self.change));
         let effects = admin.config_effects(&self.resource, changes).await?;
+        if effects.iter().all(|it| it.was_not_set) {
+            return Err(PageError::invalid(format!(
+                "{} is not set on {}, so nothing would change.",
+                self.change.name, self.resource
+            )));
+        }
+        let effects_text = Vec::from_iter(effects.iter().map(ToString::to_string));
         let now_ms = visit.broker().clock.now_ms();
         let loss = admin.loss_warning(&self.resource, &effects, now_ms).await;
-        Ok(html! {
+        let effects = html! {
             p { "This setting of " (named(&self.resource.to_string())) " will be changed:" }
-            @for effect in &effects { p { code { (shown_message(&effect.to_string())) } } }
-            @if let Some(loss) = loss { (warning(&format!("This cannot be undone: {}.", shown_message(&loss)))) }
+            @for effect in &effects_text { pre.source.wrapped { (shown_lines(effect, usize::MAX)) } }
+            @if let Some(loss) = &loss { (warning(&format!("This cannot be undone: {}.", shown_message(loss)))) }
+        };
+        Ok(Preview {
+            effects,
+            basis: format!("{effects_text:?} {}", loss.is_some()),
         })
     }
 
@@ -135,17 +172,21 @@ impl ConsoleAction for ChangeSettingAction {
 
     async fn run(&self, visit: &PageRequest) -> Result<String, PageError> {
         self.send(visit, false).await?;
-        Ok(paths::with_query(
-            &Self::origin(visit),
-            &[("q", &self.change.name)],
-        ))
+        let origin = Self::origin(visit);
+        Ok(if origin.starts_with(paths::JOBS) {
+            origin
+        } else {
+            paths::with_query(&origin, &[("q", &self.change.name)])
+        })
     }
 
     fn origin(visit: &PageRequest) -> String {
         let name = visit.segment("name").unwrap_or_default();
         match visit.query.get("kind") {
             "topic" => paths::topic(name) + "/settings",
-            "group" => paths::group(name) + "/settings",
+            "group" => name
+                .strip_prefix(ID_PREFIX)
+                .map_or_else(|| paths::group(name) + "/settings", paths::job),
             _ => paths::broker(paths::encoded(name)),
         }
     }

@@ -1,7 +1,7 @@
 //! The steps of an action: its form, a review with the command that does the same, and the confirmation.
 //!
-//! All that defines an action is in its URL, and the confirmation is sent to the URL of the review: so what is done is
-//! what was shown. Hidden fields would not do, because browsers change the ends of lines in them.
+//! What the visitor has entered is in the URL, and the confirmation is sent to the URL of the review. Hidden fields would not do
+//! for that, because browsers change the ends of lines in them.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use maud::{Markup, html};
 use ottla_client::Address;
 use tokio::time::timeout;
 
+use super::preview::{Preview, TOKEN, redeem, token_field};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection, redirect};
 use crate::console::shell_command::ShellCommand;
@@ -40,8 +41,10 @@ pub(in crate::console) trait ConsoleAction: Sized + Send + Sync {
     fn read(visit: &PageRequest) -> Result<Self, PageError>;
 
     /// What it would do. It fails if that can be foreseen.
-    fn review(&self, visit: &PageRequest)
-    -> impl Future<Output = Result<Markup, PageError>> + Send;
+    fn review(
+        &self,
+        visit: &PageRequest,
+    ) -> impl Future<Output = Result<Preview, PageError>> + Send;
 
     fn command(&self, visit: &PageRequest) -> ShellCommand;
 
@@ -51,7 +54,7 @@ pub(in crate::console) trait ConsoleAction: Sized + Send + Sync {
     }
 
     /// Fields of the confirmation, for what must not be in a URL.
-    fn secret_fields(&self) -> Markup {
+    fn secret_fields(&self, _: &PageRequest) -> Markup {
         Markup::default()
     }
 
@@ -80,7 +83,7 @@ pub(super) fn step<A: ConsoleAction>(visit: &PageRequest) -> BoxFuture<'_, PageR
             }
         }
         match action.review(visit).await {
-            Ok(effects) => Ok(page::<A>(visit, review(&action, visit, effects), problem)),
+            Ok(preview) => Ok(page::<A>(visit, review(&action, visit, &preview), problem)),
             Err(error) if A::HAS_FORM => form::<A>(visit, problem.or(Some(error))).await,
             Err(error) => Err(problem.unwrap_or(error)),
         }
@@ -98,7 +101,25 @@ async fn confirmed(action: &impl ConsoleAction, visit: &PageRequest) -> Result<S
             "The name that you typed does not match. Nothing was changed.",
         ));
     }
+    if visit.form.has(TOKEN) {
+        let basis = basis_of(visit, &action.review(visit).await?);
+        redeem(visit, visit.form.get(TOKEN), &basis).await?;
+    }
     action.run(visit).await
+}
+
+/// A topic that has been created again is another one.
+fn basis_of(visit: &PageRequest, preview: &Preview) -> String {
+    let topic = visit
+        .segment("name")
+        .ok()
+        .and_then(|it| visit.image.topic(it));
+    format!(
+        "{} {:?} {}",
+        visit.link_with(&[]),
+        topic.map(|it| it.id),
+        preview.basis
+    )
 }
 
 /// Leads to the next page, which says that the action is done.
@@ -122,19 +143,20 @@ async fn form<A: ConsoleAction>(visit: &PageRequest, problem: Option<PageError>)
     Ok(page::<A>(visit, body, problem))
 }
 
-fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, effects: Markup) -> Markup {
+fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, preview: &Preview) -> Markup {
     let ways_back = html! {
         @if A::HAS_FORM { a.button href=(visit.link_with(&[(REVIEW, "")])) { "Back" } }
         a.button href=(A::origin(visit)) { "Cancel" }
     };
     html! {
-        (effects)
+        (preview.effects)
         h2 { "Equivalent command" }
         (widgets::command(&action.command(visit)))
         @if visit.may_make_changes() {
             p.footnote { "Add credentials to the command if the cluster requires them." }
             form.fields id=(CONFIRMATION_FORM) method="post" action=(visit.link_with(&[])) {
-                (action.secret_fields())
+                (token_field(visit, &basis_of(visit, preview)))
+                (action.secret_fields(visit))
                 @if let Some(name) = action.destroys() {
                     label {
                         span { "Type " code { (shown(name)) } " to confirm" }
@@ -189,6 +211,7 @@ pub(in crate::console) fn form_page(
     let page = ConsolePage::new(section, title, body);
     let mut response = ConsolePage {
         is_detail: true,
+        assets: &["records.css"],
         ..page
     }
     .respond(visit);
@@ -221,6 +244,16 @@ pub(in crate::console) fn text_field(
     hint: &str,
 ) -> Markup {
     line_field(name, label, visit.query.get(name), hint)
+}
+
+/// The script adds the time zone of the page to a time that has none.
+pub(in crate::console) fn time_field(
+    visit: &PageRequest,
+    name: &str,
+    label: &str,
+    hint: &str,
+) -> Markup {
+    html! { .field data-time { (text_field(visit, name, label, hint)) div { (widgets::time_zone_button()) } } }
 }
 
 pub(in crate::console) fn line_field(name: &str, label: &str, value: &str, hint: &str) -> Markup {

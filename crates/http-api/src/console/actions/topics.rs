@@ -6,11 +6,15 @@ use maud::{Markup, html};
 use ottla_client::admin::{NewPartitions, NewTopic};
 use ottla_client::text::quantities::without_unit;
 use ottla_metadata::topic_name::internal_topic_contents;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
+use super::preview::Preview;
 use super::settings::check_not_secret;
 use super::steps::{ConsoleAction, at_this_broker, count_in, named, text_field};
+use crate::console::dead_letters::counts::dead_letter_topics;
 use crate::console::error::PageError;
 use crate::console::layout::ConsoleSection;
+use crate::console::pages::jobs::visible_jobs;
 use crate::console::pages::topic::visible_topic;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
@@ -70,7 +74,7 @@ impl ConsoleAction for CreateTopicAction {
         }))
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let checked = visit
             .client()
             .admin()
@@ -78,14 +82,14 @@ impl ConsoleAction for CreateTopicAction {
             .await?;
         let checked = checked.into_iter().next().transpose()?;
         let shape = checked.and_then(|it| it.partitions.zip(it.replication_factor));
-        Ok(html! { p {
+        Ok(Preview::of(html! { p {
             "The topic " (named(&self.0.name)) " will be created"
             @if let Some((partitions, replicas)) = shape {
                 ", with " (counted(partitions.unsigned_abs() as usize, "partition"))
                 " and " (counted(replicas.unsigned_abs().into(), "replica")) " per partition"
             }
             "."
-        } })
+        } }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -151,7 +155,7 @@ impl ConsoleAction for AddPartitionsAction {
         }))
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         self.send(visit, true).await?;
         let admin = visit.client().admin();
         let topic = admin.describe_topic(&self.0.topic).await?;
@@ -160,10 +164,10 @@ impl ConsoleAction for AddPartitionsAction {
             _ => "New records may go to a different partition than earlier records with the same key. To keep their \
                   order, double the partitions instead.".to_owned(),
         };
-        Ok(html! {
+        Ok(Preview::of(html! {
             p { "The topic " (named(&self.0.topic)) " will have " (self.0.total) " partitions." }
             (warning(&format!("Partitions cannot be removed later. {effect}")))
-        })
+        }))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
@@ -197,14 +201,31 @@ impl ConsoleAction for DeleteTopicAction {
         Ok(DeleteTopicAction(name.to_owned()))
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let partitions = counted(visible_topic(visit, &self.0)?.partitions.len(), "partition");
-        let readers = visit.client().admin().topic_readers().await;
-        Ok(html! {
+        let admin = visit.client().admin();
+        let readers = admin.topic_readers().await;
+        let jobs = admin
+            .deletion_warnings(visible_jobs(visit).collect(), &[&self.0])
+            .await;
+        let failing = dead_letter_topics(visit)
+            .into_iter()
+            .filter(|it| it.1 == self.0 && !it.0.starts_with(ID_PREFIX));
+        let effects = html! {
             p { "The topic " (named(&self.0)) " will be deleted, including all records in its " (partitions) ". This cannot be undone." }
             @if let Some(groups) = readers.describe(&self.0) { (warning(&format!("This topic is read by {groups}."))) }
+            @for job in &jobs { (warning(&format!("Note that {job}."))) }
+            @for (group, _) in failing { (warning(&format!("This topic holds the dead letters of group {}.", shown(&group)))) }
             @if !readers.is_complete { (warning("Some groups could not be checked, so they may still be reading \
                  this topic.")) }
+        };
+        Ok(Preview {
+            effects,
+            basis: format!(
+                "{partitions} {} {:?}",
+                jobs.len(),
+                readers.describe(&self.0)
+            ),
         })
     }
 

@@ -6,17 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use ottla_client::offsets::positions::lookup_offsets;
-use ottla_client::text::timestamps::parse_timestamp;
+use ottla_client::text::timestamps::{NUMBER_MIN, parse_timestamp};
 use ottla_client::{OffsetSpec, TopicPartition};
 use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::Offset;
 
-use super::steps::{CONFIRMATION_FORM, ConsoleAction, at_this_broker, named, text_field};
+use super::preview::Preview;
+use super::steps::{
+    CONFIRMATION_FORM, ConsoleAction, at_this_broker, named, text_field, time_field,
+};
 use crate::console::error::PageError;
 use crate::console::figures::partitions_of;
 use crate::console::layout::ConsoleSection;
-use crate::console::pages::topic::visible_topic;
+use crate::console::pages::topic::{topic_config, visible_topic};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::text::{counted, number};
@@ -24,7 +27,7 @@ use crate::console::visit::PageRequest;
 use crate::console::widgets::{understood_time, warning};
 
 const REVIEWED: &str = "offsets";
-/// Their offsets have to fit into a form.
+/// The review has a row for each.
 const PARTITIONS_MAX: usize = 2000;
 
 pub(super) struct DeleteRecordsAction {
@@ -107,7 +110,7 @@ impl ConsoleAction for DeleteRecordsAction {
         let topic = visible_topic(visit, visit.segment("name")?)?;
         Ok(html! {
             p { "Delete the oldest records of the topic " (named(&topic.name)) "." }
-            (text_field(visit, "before", "Before", "The first record to keep: an offset, a time in UTC such as -7d or 2026-11-23, or latest to keep none."))
+            (time_field(visit, "before", "Before", "The first record to keep: an offset, a time such as -7d or 2026-11-23, or latest to keep none."))
             (text_field(visit, "partition", "Partition", "Leave empty for all partitions."))
         })
     }
@@ -117,12 +120,7 @@ impl ConsoleAction for DeleteRecordsAction {
             visible_topic(visit, visit.segment("name")?)?,
             visit.query.get("before").trim(),
         );
-        let config = visit
-            .broker()
-            .dynamic_config
-            .topic_defaults()
-            .configs
-            .resolve(&topic.configs);
+        let config = topic_config(visit, topic);
         if is_internal(&topic.name) || !config.cleanup.allows_deletion() {
             return Err(PageError::invalid(
                 "Records cannot be deleted from an internal topic, or from one whose cleanup.policy is only compact.",
@@ -131,7 +129,7 @@ impl ConsoleAction for DeleteRecordsAction {
         let now_ms = visit.broker().clock.now_ms();
         let first_kept = match (before.parse(), parse_timestamp(before, now_ms)) {
             _ if before.eq_ignore_ascii_case("latest") => FirstKept::None,
-            (Ok(offset @ 0..), _) => FirstKept::Offset(Offset(offset)),
+            (Ok(offset @ 0..NUMBER_MIN), _) => FirstKept::Offset(Offset(offset)),
             (_, Ok(ms)) if ms <= now_ms => FirstKept::Time(ms),
             (_, Ok(_)) => {
                 return Err(PageError::invalid(
@@ -158,7 +156,7 @@ impl ConsoleAction for DeleteRecordsAction {
         })
     }
 
-    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let plan = self.plan(visit).await?;
         if plan.is_empty() {
             return Err(PageError::invalid(
@@ -171,7 +169,7 @@ impl ConsoleAction for DeleteRecordsAction {
                 .map(|(it, (_, new))| format!("{}.{new}", it.partition)),
         );
         let readers = visit.client().admin().topic_readers().await;
-        Ok(html! {
+        let effects = html! {
             p { "Up to " (counted(records.unsigned_abs() as usize, "record")) " will be deleted from the topic " (named(&self.topic)) ". This cannot be undone." }
             @if let FirstKept::Time(_) = self.first_kept { (understood_time(visit, &self.before)) }
             @if let Some(groups) = readers.describe(&self.topic) { (warning(&format!("This topic is read by {groups}."))) }
@@ -180,6 +178,10 @@ impl ConsoleAction for DeleteRecordsAction {
                 tbody { @for (it, (old, new)) in &plan { tr { td { (it.partition) } td.number { (number(old.0)) } td.number { (number(new.0)) } } } }
             }
             input type="hidden" form=(CONFIRMATION_FORM) name=(REVIEWED) value=(reviewed.join("_"));
+        };
+        Ok(Preview {
+            effects,
+            basis: String::new(),
         })
     }
 

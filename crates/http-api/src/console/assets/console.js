@@ -1,6 +1,8 @@
-// What every page has besides its HTML: `/` to search, buttons that copy, local times, and refreshing. Pages work without it.
+// What every page has besides its HTML: `/` to search, buttons that copy, local times, forms that are sent once, and
+// refreshing. Pages work without it.
 
 const REFRESH_MS = 5000;
+const REFRESH_TIMEOUT_MS = 10_000;
 
 document.documentElement.classList.add("scripted");
 
@@ -14,23 +16,44 @@ document.addEventListener("keydown", (event) => {
   field.select();
 });
 
-// A button with data-copy copies the `pre` next to it.
+// A button with data-copy copies the `pre` next to it. If that is cut or escaped, the button has the address of the real text.
+async function textOf(button, shown) {
+  if (!button.dataset.copy) return shown.textContent;
+  const response = await fetch(button.dataset.copy);
+  if (!response.ok || response.redirected) throw new Error("the record cannot be read");
+  return response.text();
+}
+
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("[data-copy]");
-  const source = button?.closest(".command, dd, .card").querySelector("pre");
-  if (!source) return;
+  const shown = button?.closest(".command, dd, .card").querySelector("pre");
+  if (!shown) return;
   try {
-    await navigator.clipboard.writeText(source.textContent);
+    await navigator.clipboard.writeText(await textOf(button, shown));
     button.textContent = "Copied";
   } catch {
     // Pages without TLS have no clipboard.
-    getSelection().selectAllChildren(source);
-    button.textContent = "Selected";
+    if (button.dataset.copy) location.assign(button.dataset.copy);
+    else getSelection().selectAllChildren(shown);
+    button.textContent = button.dataset.copy ? "Downloading" : "Selected";
   }
   setTimeout(() => (button.textContent = "Copy"), 2000);
 });
 
-// Times arrive in UTC. They are shown in the browser's time zone, unless the visitor has chosen UTC.
+// The brokers refuse a second confirmation, but their refusal would take the place of the result.
+let sentAt = -Infinity;
+document.addEventListener("submit", (event) => {
+  if ((event.submitter?.formMethod || event.target.method) !== "post") return;
+  if (performance.now() - sentAt < REFRESH_TIMEOUT_MS) event.preventDefault();
+  else sentAt = performance.now();
+});
+addEventListener("pageshow", () => (sentAt = -Infinity));
+
+document.addEventListener("click", (event) => {
+  for (const menu of document.querySelectorAll(".menu[open]")) menu.open = menu.contains(event.target);
+});
+
+// Times arrive in UTC. They are shown and typed in the browser's time zone, unless the visitor has chosen UTC.
 const ZONE_KEY = "ottla-time-zone";
 const PRECISIONS = { minute: [11, 16], day: [5, 16], millisecond: [0, 23] };
 let usesUtc = false;
@@ -65,28 +88,52 @@ document.addEventListener("click", (event) => {
   }
 });
 
-// Nothing is replaced under somebody's hands.
+// The brokers read a time without a zone as UTC.
+document.addEventListener("formdata", ({ target, formData }) => {
+  for (const field of target.querySelectorAll("[data-time] input")) {
+    const [, day, time = "00:00"] = /^@?(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::[\d.]+)?))?$/i.exec(field.value.trim()) ?? [];
+    const minutes = -new Date(`${day}T${time}`).getTimezoneOffset();
+    if (usesUtc || !minutes || field.value === field.defaultValue) continue;
+    const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+    formData.set(field.name, `${day} ${time}${minutes < 0 ? "-" : "+"}${offset}`);
+  }
+});
+
+// Nothing is replaced under somebody's hands. The page then says that it is paused.
 function isInUse(main) {
-  const hasFocus = main !== document.activeElement && main.contains(document.activeElement);
-  const isEdited = [...main.querySelectorAll("input[type=search]")].some((it) => it.value !== it.defaultValue);
-  const isScrolled = [...main.querySelectorAll(".scrolls")].some((it) => it.scrollLeft > 0);
-  return hasFocus || isEdited || isScrolled || !getSelection().isCollapsed || main.querySelector(":active") !== null;
+  const isEdited = (it) => (it.type === "checkbox" ? it.checked !== it.defaultChecked : it.value !== it.defaultValue);
+  const isTyping = document.activeElement.matches("main :is(input, select)");
+  return isTyping || [...main.querySelectorAll("input")].some(isEdited) || !getSelection().isCollapsed;
 }
 
+// It keeps the focus, what is unfolded, and how far tables are scrolled.
+function replace(main, fresh) {
+  const all = (selector) => [...main.querySelectorAll(selector)];
+  const focusable = "a, button, summary, [tabindex]";
+  const focused = all(focusable).indexOf(document.activeElement);
+  const [unfolded, scrolled] = [all("details").map((it) => it.open), all(".scrolls").map((it) => it.scrollLeft)];
+  main.replaceChildren(...fresh.childNodes);
+  all("details").forEach((it, index) => (it.open = unfolded[index]));
+  all(".scrolls").forEach((it, index) => (it.scrollLeft = scrolled[index]));
+  all(focusable)[focused]?.focus({ preventScroll: true });
+}
+
+// Returns why the page is out of date, if it is.
 async function refresh(main) {
-  const response = await fetch(location.href);
+  const response = await fetch(location.href, { signal: AbortSignal.timeout(REFRESH_TIMEOUT_MS) });
   const fresh = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("main[data-live]");
-  if (!fresh) throw new Error("not this page any more");
+  if (!fresh) return "failed";
   showTimes(fresh);
-  if (fresh.innerHTML !== main.innerHTML && !isInUse(main)) main.replaceChildren(...fresh.childNodes);
+  if (fresh.innerHTML === main.innerHTML) return "";
+  if (isInUse(main) || main.querySelector(":active")) return "paused";
+  replace(main, fresh);
+  return "";
 }
 
 const live = document.querySelector("main[data-live]");
+let wake = () => {};
+document.addEventListener("visibilitychange", () => wake());
 while (live) {
-  await new Promise((resume) => setTimeout(resume, REFRESH_MS));
-  if (document.hidden || isInUse(live)) continue;
-  await refresh(live).then(
-    () => live.classList.remove("stale"),
-    () => live.classList.add("stale"),
-  );
+  await new Promise((resume) => setTimeout((wake = resume), REFRESH_MS));
+  live.dataset.stale = document.hidden ? "hidden" : await refresh(live).catch(() => "failed");
 }

@@ -4,6 +4,8 @@ function stop() {
   const stream = document.querySelector(".stream");
   if (!stream || stream.querySelector(".ended, .stopped")) return;
   window.stop();
+  // They were waiting for the end of the page.
+  for (const script of document.head.querySelectorAll("script")) import(script.src);
   const notice = Object.assign(document.createElement("p"), { className: "notice stopped", textContent: "Stopped." });
   notice.setAttribute("role", "status");
   stream.append(notice);

@@ -1,5 +1,6 @@
 //! The pages with charts. Each broker keeps the history of its own metrics, and is asked for it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -11,7 +12,7 @@ use ottla_network::metrics::{HistoryPoints, HistoryQuery, HistorySpan};
 use super::drawing::{ChartLines, ChartUnit, chart};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
-use crate::console::pages::group::{group_page, visible_group};
+use crate::console::pages::group::{group_page, offsets_in_use, visible_group};
 use crate::console::pages::topic::{topic_page, visible_topic};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{time_zone_button, warning};
@@ -68,6 +69,7 @@ pub(in crate::console) async fn of_cluster(visit: &PageRequest) -> PageResult {
         visit,
         &[&OF_TOPICS[..], &OF_GROUPS, &OF_BROKERS].concat(),
         None,
+        None,
     )
     .await;
     respond(
@@ -78,13 +80,25 @@ pub(in crate::console) async fn of_cluster(visit: &PageRequest) -> PageResult {
 
 pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
-    let body = charts(visit, &OF_TOPICS, Some(&topic.name)).await;
+    let body = charts(visit, &OF_TOPICS, Some(&topic.name), None).await;
     respond(visit, topic_page(visit, topic, body))
 }
 
 pub(in crate::console) async fn of_group(visit: &PageRequest) -> PageResult {
     let group = visible_group(visit, visit.segment("group")?).await?;
-    let body = charts(visit, &OF_GROUPS, Some(&group.id)).await;
+    let topics = BTreeSet::from_iter(
+        offsets_in_use(visit, &group)
+            .await?
+            .into_keys()
+            .map(|it| it.topic.to_string()),
+    );
+    let body = charts(
+        visit,
+        &OF_GROUPS,
+        Some(&group.id),
+        Some(Vec::from_iter(topics)),
+    )
+    .await;
     respond(visit, group_page(visit, &group, body))
 }
 
@@ -101,6 +115,7 @@ async fn charts(
     visit: &PageRequest,
     definitions: &[ChartDefinition],
     name: Option<&str>,
+    topics: Option<Vec<String>>,
 ) -> Markup {
     let asked = SPANS.into_iter().find(|it| it.1 == visit.query.get("span"));
     let (span, chosen, _, divisor) = asked.unwrap_or(SPANS[1]);
@@ -112,6 +127,7 @@ async fn charts(
             .map(ToString::to_string)
             .collect(),
         name: name.map(str::to_owned),
+        topics,
         span,
         end_ms: visit.broker().clock.now_ms(),
     };

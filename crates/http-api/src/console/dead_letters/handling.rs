@@ -1,4 +1,7 @@
 //! Redrives and discards letters. Asking for the page is the trial; its button does it. Either can be stopped at any time.
+//!
+//! The button sends the fields as the page shows them. Its value has the time of the trial, how far the letters reached then, and
+//! the token of the preview. If anything but the newest letters has changed, the page is another trial.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,9 +10,11 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_client::Client;
 use ottla_dead_letters::{DeadLetterQueue, LetterNotice, Redrive, RedriveOptions};
+use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
 use super::selection::{self, FIELDS, field, letters_page, visible_group, with_options};
+use crate::console::actions::preview::{TOKEN, new_token, outdated, redeem};
 use crate::console::actions::steps::at_this_broker;
 use crate::console::error::{PageError, PageResult};
 use crate::console::paths;
@@ -24,6 +29,8 @@ const REDRIVE_FIELDS: [(&str, &str); 3] = [
     ("trust", "--trust-topic"),
     ("rate", "--rate"),
 ];
+/// The ID of the only form.
+const FORM: &str = "selection";
 const NOTICES_MAX: usize = 20;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -31,11 +38,14 @@ struct LetterHandling {
     client: Client,
     group: Arc<str>,
     options: RedriveOptions,
-    /// What the button sends.
-    fields: FormFields,
+    /// The page that goes on after a redrive, without its limit.
+    continuation: String,
+    /// The time that the fields were read at.
+    now_ms: i64,
+    token: String,
+    /// That of the trial, if it is confirmed.
+    extent: Option<Vec<Offset>>,
     command: ShellCommand,
-    /// Of this page.
-    path: String,
     executes: bool,
     notices: Arc<Mutex<PendingNotices>>,
 }
@@ -50,19 +60,21 @@ struct PendingNotices {
 
 pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
     let more = html! {
-        (field(&visit.query, "to", "Target topic", "original or redrive topic"))
-        (field(&visit.query, "trust", "Also trust dead letters from", "only consumed topics"))
-        (field(&visit.query, "rate", "Records per second", "no limit"))
+        (field(fields_of(visit), "to", "Target topic", "original or redrive topic"))
+        (field(fields_of(visit), "trust", "Also trust dead letters from", "only consumed topics"))
+        (field(fields_of(visit), "rate", "Records per second", "no limit"))
+    };
+    let work = async |handling: LetterHandling, page: PageStream| {
+        let work = async { handling.redrive(handling.open().await?).await };
+        Box::pin(handling.with_notices(work, &page)).await
     };
     serve(
         visit,
         ("Redrive dead letters", "ottla group dead-letters redrive"),
         more,
-        async |handling, page| {
-            let work = async { handling.redrive(handling.open().await?).await };
-            Box::pin(handling.with_notices(work, &page)).await
-        },
+        work,
     )
+    .await
 }
 
 pub(in crate::console) async fn discard(visit: &PageRequest) -> PageResult {
@@ -71,18 +83,28 @@ pub(in crate::console) async fn discard(visit: &PageRequest) -> PageResult {
             "The name that you typed does not match the group, so nothing was discarded.",
         ));
     }
+    let work = async |handling: LetterHandling, page: PageStream| {
+        let work = async { handling.discard(handling.open().await?).await };
+        Box::pin(handling.with_notices(work, &page)).await
+    };
     serve(
         visit,
         ("Discard dead letters", "ottla group dead-letters discard"),
         html! {},
-        async |handling, page| {
-            let work = async { handling.discard(handling.open().await?).await };
-            Box::pin(handling.with_notices(work, &page)).await
-        },
+        work,
     )
+    .await
 }
 
-fn serve<F>(
+fn fields_of(visit: &PageRequest) -> &FormFields {
+    if visit.is_change() {
+        &visit.form
+    } else {
+        &visit.query
+    }
+}
+
+async fn serve<F>(
     visit: &PageRequest,
     (title, command): (&str, &'static str),
     more_fields: Markup,
@@ -98,20 +120,36 @@ where
             "You must sign in to make changes.",
         ));
     }
-    let (executes, path) = (visit.is_change(), visit.head.uri.path().to_owned());
-    let fields = if executes { &visit.form } else { &visit.query };
+    let (fields, path) = (fields_of(visit), visit.head.uri.path());
+    let mut known = FIELDS.to_vec();
+    known.extend(REDRIVE_FIELDS.iter().filter(|_| path.ends_with("/redrive")));
+    let mut given = Vec::from_iter(
+        known
+            .iter()
+            .map(|it| (it.0, fields.get(it.0)))
+            .filter(|it| !it.1.is_empty()),
+    );
+    let basis = format!("{path} {given:?}");
+    let mut parts = visit.form.get(TOKEN).split(' ');
+    let refusal = redeem(visit, parts.next().unwrap_or_default(), &basis)
+        .await
+        .err();
+    let executes = visit.is_change() && refusal.is_none();
+    let mut numbers = parts.filter(|_| executes).map_while(|it| it.parse().ok());
+    let then_ms = numbers.next();
+    let extent = then_ms.map(|_| numbers.map(Offset).collect());
+    let now_ms = then_ms.unwrap_or_else(|| visit.broker().clock.now_ms());
     let form = html! {
         h2 data-changing[executes] { (title) }
-        @if !executes {
-            form.card.search action=(path) {
-                (selection::form_fields(fields))
-                (field(fields, "limit", "Limit", "all"))
-                (more_fields)
-                .buttons { button { "Update preview" } }
-            }
+        @if let Some(refusal) = &refusal { (problem(&refusal.message)) }
+        form.card.search id=(FORM) action=(path) {
+            (selection::form_fields(fields))
+            (field(fields, "limit", "Limit", "all"))
+            (more_fields)
+            .buttons { button formnovalidate { "Update preview" } }
         }
     };
-    let options = match options(fields, visit.broker().clock.now_ms()) {
+    let options = match options(fields, now_ms) {
         Ok(options) => options,
         Err(error) => {
             return Ok(
@@ -119,22 +157,18 @@ where
             );
         }
     };
-    let mut known = FIELDS.to_vec();
-    known.extend(REDRIVE_FIELDS.iter().filter(|_| path.ends_with("/redrive")));
     let command = with_options(ShellCommand::new(command).name(&group), fields, &known);
-    let names = known.iter().map(|it| it.0).filter(|name| fields.has(name));
+    given.retain(|it| it.0 != "limit");
     let handling = LetterHandling {
         client: visit.client().clone(),
-        fields: FormFields(
-            names
-                .map(|name| (name.to_owned(), fields.get(name).to_owned()))
-                .collect(),
-        ),
         group: Arc::clone(&group),
         command: at_this_broker(visit, command.flag("--execute")),
+        continuation: paths::with_query(path, &given),
+        token: new_token(visit, &basis),
         notices: Arc::default(),
         options,
-        path,
+        now_ms,
+        extent,
         executes,
     };
     streamed(visit, letters_page(&group, form), |page| {
@@ -191,12 +225,20 @@ impl PendingNotices {
 }
 
 impl LetterHandling {
-    async fn open(&self) -> Result<DeadLetterQueue, PageError> {
+    /// Also returns whether the change is to be made.
+    async fn open(&self) -> Result<(DeadLetterQueue, bool), PageError> {
         let notices = Arc::clone(&self.notices);
-        selection::open(self.client.clone(), &self.group, move |notice| {
+        let mut queue = selection::open(self.client.clone(), &self.group, move |notice| {
             notices.lock().add(notice)
         })
-        .await
+        .await?;
+        let is_current = self.extent.as_ref().is_none_or(|it| queue.return_to(it));
+        if !is_current {
+            self.notices
+                .lock()
+                .add(LetterNotice::Failure(outdated().message));
+        }
+        Ok((queue, self.executes && is_current))
     }
 
     async fn with_notices(
@@ -216,31 +258,29 @@ impl LetterHandling {
         }
     }
 
-    async fn redrive(&self, queue: DeadLetterQueue) -> Result<Markup, PageError> {
+    async fn redrive(
+        &self,
+        (queue, executes): (DeadLetterQueue, bool),
+    ) -> Result<Markup, PageError> {
+        let button = self.button(&queue, "primary", "Redrive");
         let mut redrive = Redrive::new(queue, &self.options);
         let counts = redrive.plan().await?;
-        if !self.executes {
+        if !executes {
             return Ok(html! {
                 p role="status" { (counted(redrive.total, "record")) " to redrive, " (number(redrive.skipped)) " to skip. Nothing has been changed yet." }
                 @if !counts.is_empty() { ul { @for (topic, count) in counts.iter().take(NOTICES_MAX) { li { (number(*count)) " to " (shown(topic)) } } } }
                 @if self.options.to.is_some() { ul { @for (topic, count) in redrive.sources.iter().take(NOTICES_MAX) { li { (number(*count)) " from " (shown(topic)) } } } }
-                @if redrive.total > 0 { (command(&self.command)) (self.button(&self.fields, html! { button.primary { "Redrive" } })) }
+                @if redrive.total > 0 { (command(&self.command)) (button) }
             });
         }
         let is_complete = redrive.execute().await?;
-        let mut rest = FormFields(
-            self.fields
-                .0
-                .iter()
-                .filter(|it| it.0 != "limit")
-                .cloned()
-                .collect(),
-        );
+        let mut rest = self.continuation.clone();
         if let Some(limit) = self.options.selection.limit {
-            rest.0.push((
-                "limit".to_owned(),
-                limit.saturating_sub(redrive.redriven as u64).to_string(),
-            ));
+            let joint = if rest.contains('?') { '&' } else { '?' };
+            rest += &format!(
+                "{joint}limit={}",
+                limit.saturating_sub(redrive.redriven as u64)
+            );
         }
         Ok(html! {
             (self.done(&format!("{} redriven, {} skipped.", counted(redrive.redriven, "record"), number(redrive.skipped))))
@@ -248,38 +288,34 @@ impl LetterHandling {
                 (warning("More dead letters remain, because the console redrives for only 40 \
                      seconds at a time. Continue here, or use `ottla group dead-letters \
                      redrive`, which has no time limit."))
-                (self.button(&rest, html! { button.primary { "Continue" } }))
+                p.buttons { a.button.primary href=(rest) { "Continue" } }
             }
         })
     }
 
-    async fn discard(&self, mut queue: DeadLetterQueue) -> Result<Markup, PageError> {
-        let count = queue
-            .discard(&self.options.selection, self.executes)
-            .await?;
-        if self.executes {
+    async fn discard(
+        &self,
+        (mut queue, executes): (DeadLetterQueue, bool),
+    ) -> Result<Markup, PageError> {
+        let count = queue.discard(&self.options.selection, executes).await?;
+        if executes {
             return Ok(self.done(&format!("{} discarded.", counted(count, "dead letter"))));
         }
-        let confirmation = html! {
-            label { span { "Type the name of the group to confirm" } input name="confirm" required autocomplete="off" spellcheck="false"; }
-            .buttons { button.primary.danger { "Discard" } }
-        };
         Ok(html! {
             p role="status" { (counted(count, "dead letter")) " to discard. Nothing has been changed yet." }
             @if count > 0 {
                 (command(&self.command))
-                (self.button(&self.fields, html! { .fields.narrow { (confirmation) } }))
+                .fields.narrow {
+                    label { span { "Type the name of the group to confirm" } input name="confirm" form=(FORM) required autocomplete="off" spellcheck="false"; }
+                    (self.button(&queue, "primary danger", "Discard"))
+                }
             }
         })
     }
 
-    fn button(&self, fields: &FormFields, content: Markup) -> Markup {
-        html! {
-            form method="post" action=(self.path) {
-                @for (name, value) in &fields.0 { input type="hidden" name=(name) value=(value); }
-                (content)
-            }
-        }
+    fn button(&self, queue: &DeadLetterQueue, class: &str, label: &str) -> Markup {
+        let extent = Vec::from_iter(queue.extent().iter().map(ToString::to_string)).join(" ");
+        html! { .buttons { button class=(class) form=(FORM) formmethod="post" name=(TOKEN) value={ (self.token) " " (self.now_ms) " " (extent) } { (label) } } }
     }
 
     fn done(&self, message: &str) -> Markup {

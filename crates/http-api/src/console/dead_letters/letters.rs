@@ -4,28 +4,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, html};
-use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_dead_letters::LetterState::{
     self, Discarded, Open, Pending, Redriven, Repeated, Uncertain,
 };
 use ottla_dead_letters::{CAUSES, DeadLetterQueue, Letter, LetterSelection, TOPIC_CONFIG};
-use ottla_metadata::image::ResourceType;
-use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::RETRY_GROUP;
 use ottla_protocol::records::Record;
 use ottla_record_formats::{DecodedRecord, RecordFormats};
 use tokio::time::Instant;
 
+use super::counts::{OpenLetters, dead_letter_topics, open_letters};
 use super::selection::{self, letters_page, visible_group};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::messages::record::{SHOWN_BYTES_MAX, ShownRecord};
-use crate::console::pages::jobs::visible_jobs;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::stream::{PageStream, WORK_TIME_MAX, streamed};
-use crate::console::text::{counted, number, number_or_dash, shown, shown_message};
+use crate::console::text::{DASH, counted, number, number_or_dash, shown, shown_message};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, command, fact, link, problem, switch, time};
 use crate::routes::Admission;
@@ -45,36 +41,31 @@ struct LetterListing {
 }
 
 pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult {
-    let groups = visit
-        .image
-        .resources_with_configs()
-        .filter(|it| it.kind == ResourceType::Group);
-    let rows = groups
-        .filter_map(|group| Some((&*group.name, visit.image.config(group)?.get(TOPIC_CONFIG)?)));
-    let rows = rows.filter(|(group, topic)| {
-        !topic.is_empty() && visit.may(Operation::DescribeConfigs, AclResource::Group(group))
-    });
-    let jobs = visible_jobs(visit)
-        .filter(|it| it.kind == JobKind::Forward && !it.configs.contains_key(RETRY_GROUP));
-    let jobs = Vec::from_iter(
-        jobs.filter_map(|it| Some((it.group(), it.dead_letter_topic()?.to_owned()))),
-    );
-    let rows = rows.chain(jobs.iter().map(|it| (it.0.as_str(), &it.1)));
-    let columns: Vec<ListColumn<(&str, &String)>> = vec![
-        ListColumn::text("Group").sorted(|a, b| a.0.cmp(b.0)),
-        ListColumn::text("Topic").sorted(|a, b| a.1.cmp(b.1)),
+    let columns: Vec<ListColumn<(String, String)>> = vec![
+        ListColumn::text("Group").sorted(|a, b| a.0.cmp(&b.0)),
+        ListColumn::number("Open"),
+        ListColumn::text("Topic").sorted(|a, b| a.1.cmp(&b.1)),
     ];
-    let listing = Listing::new(visit, columns, rows, |it, fits| fits(it.0) || fits(it.1));
+    let listing = Listing::new(visit, columns, dead_letter_topics(visit), |it, fits| {
+        fits(&it.0) || fits(&it.1)
+    });
+    let groups = Vec::from_iter(listing.rows.iter().map(|it| it.0.clone()));
+    let letters = open_letters(visit, &groups).await;
+    let creation = ShellCommand::new("ottla topic create")
+        .name("dlq.NAME")
+        .option("--config", "errors.deadletterqueue.group.enable=true");
     let example = ShellCommand::new("ottla config alter group")
         .name("GROUP")
         .option("--set", format!("{TOPIC_CONFIG}=dlq.NAME"));
     let body = html! {
         (listing.render("group", html! {}, |(group, topic)| html! {
             td { (link(&paths::dead_letters(group), group)) }
+            td.number { (letters.get(group).map_or(DASH.to_owned(), OpenLetters::text)) }
             td { a href=(paths::topic(topic)) { (shown(topic)) } }
         }))
-        p.footnote { "To keep the records that a share group fails to process, configure a \
-             dead-letter topic:" }
+        p.footnote { "To keep the records that a share group fails to process, create a dead-letter topic and \
+             name it in the group's settings:" }
+        (command(&creation))
         (command(&example))
         p.footnote { "For a consumer group, set up retries:" }
         (command(&ShellCommand::new("ottla retry create").name("GROUP").option("--topic", "TOPIC")))
@@ -88,7 +79,7 @@ pub(in crate::console) async fn of_group(visit: &PageRequest) -> PageResult {
         .may_make_changes()
         .then(|| paths::dead_letters(&group));
     let form = html! {
-        form.card.search role="search" action=(visit.head.uri.path()) {
+        form.card.search role="search" aria-label="Dead letters" action=(visit.head.uri.path()) {
             (selection::form_fields(query))
             (switch("all", "Include handled", query.has("all")))
             .buttons {

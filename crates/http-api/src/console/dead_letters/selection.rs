@@ -17,7 +17,7 @@ use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::visit::{FormFields, PageRequest};
-use crate::console::widgets::options;
+use crate::console::widgets::{options, time_zone_button};
 
 const LIMITS: DeadLetterLimits = DeadLetterLimits {
     // About 5 MiB.
@@ -50,7 +50,7 @@ pub(super) fn letters_page(group: &str, body: Markup) -> ConsolePage {
     ConsolePage {
         is_detail: true,
         assets: &["records.css"],
-        buttons: html! { a.button href=(paths::group(group)) { "Show the group" } },
+        buttons: html! { (time_zone_button()) a.button href=(paths::group(group)) { "Show the group" } },
         ..ConsolePage::new(ConsoleSection::DeadLetters, group, body)
     }
 }
@@ -98,7 +98,7 @@ pub(super) fn with_options(
 }
 
 pub(super) fn field(fields: &FormFields, name: &str, label: &str, hint: &str) -> Markup {
-    html! { label { (label) input name=(name) value=(fields.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
+    html! { label data-time[["since", "until"].contains(&name)] { (label) input name=(name) value=(fields.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
 }
 
 pub(super) fn form_fields(fields: &FormFields) -> Markup {

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use ottla_record_formats::table::CSV_HEADING;
+use ottla_client::IsolationLevel;
+use ottla_record_formats::RecordPart;
+use ottla_record_formats::table::csv_heading;
 use tokio::time::timeout;
 
 use super::query::{SearchQuery, readable_topic};
@@ -19,23 +21,25 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(15);
 
 pub(in crate::console) async fn download(visit: &PageRequest) -> PageResult {
     let topic = readable_topic(visit, visit.segment("topic")?)?;
-    // Excel needs the byte-order mark to read UTF-8.
-    let (output, extension, content_type, mut file) = match visit.query.get("format") {
-        "csv" => (
-            SearchOutput::Csv,
-            "csv",
-            "text/csv; charset=utf-8",
-            format!("\u{feff}{CSV_HEADING}"),
-        ),
-        "json" | "" => (
-            SearchOutput::Json,
-            "jsonl",
-            "application/jsonl",
-            String::new(),
-        ),
+    let text = "text/plain; charset=utf-8";
+    let (output, extension, content_type) = match visit.query.get("format") {
+        "csv" => (SearchOutput::Csv, "csv", "text/csv; charset=utf-8"),
+        "json" | "" => (SearchOutput::Json, "jsonl", "application/jsonl"),
+        // The buttons that copy ask for these.
+        "key" => (SearchOutput::Text(RecordPart::Key), "txt", text),
+        "value" => (SearchOutput::Text(RecordPart::Value), "txt", text),
         _ => return Err(PageError::invalid("The format must be json or csv.")),
     };
-    let query = SearchQuery::read(visit, topic, output)?;
+    let (query, mut file) = (SearchQuery::read(visit, topic, output)?, String::new());
+    if output == SearchOutput::Csv {
+        let mark =
+            (query.search.isolation == IsolationLevel::ReadUncommitted).then_some("transaction");
+        // Excel needs the byte-order mark to read UTF-8.
+        file = format!(
+            "\u{feff}{}",
+            csv_heading(query.search.columns.headings().chain(mark))
+        );
+    }
     let place = take_place(visit)?;
     let scope = query.scope().await;
     if let Some(message) = scope.problem {

@@ -1,5 +1,5 @@
 //! The records of a topic: [`page`] asks what to look for, [`query`] reads the answer, [`search`] reads the partitions,
-//! and [`record`] shows what was found. [`export`] puts it into a file, and [`produce`] writes a new record.
+//! and [`record`] shows what was found. [`export`] puts it into a file, and [`produce`] is the form for [`writing`] a record.
 //! [`find_key`] uses the key index instead of a search.
 
 pub(super) mod export;
@@ -9,3 +9,4 @@ pub(super) mod produce;
 pub(super) mod query;
 pub(super) mod record;
 pub(super) mod search;
+pub(super) mod writing;

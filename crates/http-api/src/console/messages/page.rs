@@ -7,7 +7,8 @@ use ottla_record_formats::DataFormat;
 use ottla_record_formats::filter::RecordColumns;
 
 use super::query::{
-    AFTER, RECORD, SearchQuery, SearchScope, SearchStart, UNREAD, ranges_text, readable_topic,
+    AFTER, RECORD, SearchQuery, SearchScope, SearchStart, TOPIC_ID, UNREAD, ranges_text,
+    readable_topic,
 };
 use super::search::{RecordSearch, SearchOutcome, SearchOutput};
 use crate::console::error::PageResult;
@@ -22,6 +23,18 @@ use crate::console::widgets::{
 
 /// A request may have 16 KiB with its headers.
 const LINK_BYTES_MAX: usize = 8 << 10;
+
+/// They are shown on request, so that the records fit on the screen.
+const RARE_FIELDS: [&str; 8] = [
+    "key",
+    "header",
+    "partition",
+    "columns",
+    "order",
+    "key-format",
+    "value-format",
+    "uncommitted",
+];
 
 /// Each ends with a dash in place of the value of its last parameter.
 struct SearchLinks {
@@ -54,15 +67,17 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
     let is_at_end = query.search.is_backward
         && matches!(query.start, SearchStart::Edge | SearchStart::After(_));
     let links = SearchLinks {
-        next: visit.link_with(&[(AFTER, ""), (RECORD, ""), (UNREAD, "-")]),
+        next: visit.link_with(&[(AFTER, ""), (TOPIC_ID, ""), (RECORD, ""), (UNREAD, "-")]),
         export: visit
-            .link_with(&[("format", "-")])
+            .link_with(&[(AFTER, ""), (TOPIC_ID, ""), (UNREAD, ""), ("format", "-")])
             .replacen("/messages?", "/export?", 1),
-        follow: is_at_end.then(|| visit.link_with(&[(AFTER, "-")])),
+        follow: is_at_end
+            .then(|| visit.link_with(&[(TOPIC_ID, &topic.id.to_string()), (AFTER, "-")])),
     };
     let body = html! {
         (super::find_key::form(visit, topic))
         (form(visit))
+        @if query.is_recreated { p.notice.warning.gap { "The topic was deleted and created again. The records below this line are from the old topic." } }
         @if let SearchStart::Time(_) = query.start { (understood_time(visit, visit.query.get("at"))) }
     };
     streamed(visit, topic_page(visit, topic, body), |page| async move {
@@ -79,34 +94,33 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
 fn form(visit: &PageRequest) -> Markup {
     let field = |name: &str, label: &str, hint: &str| {
         let kind = if name == "q" { "search" } else { "text" };
-        html! { label.wide[["path", "columns"].contains(&name)] { (label) input type=(kind) name=(name) value=(visit.query.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
+        html! { label.wide[["path", "columns"].contains(&name)].rare[RARE_FIELDS.contains(&name)] data-time[name == "at"] { (label) input type=(kind) name=(name) value=(visit.query.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
     };
     let choice = |name: &str, label: &str, all: &[(&str, &str)]| {
-        html! { label { (label) select name=(name) aria-label=(label) { (options(all, visit.query.get(name))) } } }
+        html! { label.rare { (label) select name=(name) aria-label=(label) { (options(all, visit.query.get(name))) } } }
     };
     let formats = DataFormat::ALL.map(|(_, name)| (name, name));
-    // A phone shows the other fields on request, so that the records fit on its screen.
-    let uses_more = ["key", "header", "at", "partition", "committed", "columns"]
-        .iter()
-        .any(|it| visit.query.has(it))
-        || visit.query.get("order") == "oldest"
-        || ["key-format", "value-format"]
-            .iter()
-            .any(|it| !matches!(visit.query.get(it), "" | "auto"));
+    let is_default = |name| {
+        matches!(
+            (name, visit.query.get(name)),
+            (_, "") | ("order", "newest") | ("key-format" | "value-format", "auto")
+        )
+    };
+    let uses_more = !RARE_FIELDS.into_iter().all(is_default);
     html! {
-        form.card.search role="search" action=(visit.head.uri.path()) {
+        form.card.search role="search" aria-label="Records" action=(visit.head.uri.path()) {
             (field("q", "Text", "anywhere"))
+            (field("path", "Filter", ".state == \"paid\" and .total > 100"))
+            (field("at", "Begin at", "offset or time"))
+            label.switch.more { input type="checkbox" checked[uses_more]; "More options" }
             (field("key", "Key", "the whole key"))
             (field("header", "Header", "name=value"))
-            (field("path", "Filter", ".state == \"paid\" and .total > 100"))
+            (field("partition", "Partition", "all"))
             (field("columns", "Columns", ".state, .customer.name"))
             (choice("order", "Order", &[("newest", "Newest first"), ("oldest", "Oldest first")]))
-            (field("at", "Begin at", "offset or time"))
-            (field("partition", "Partition", "all"))
             (choice("key-format", "Key format", &formats))
             (choice("value-format", "Value format", &formats))
-            (switch("committed", "Committed only", visit.query.has("committed")))
-            label.switch.more { input type="checkbox" checked[uses_more]; "More options" }
+            .rare.wide { (switch("uncommitted", "Include aborted and open transactions", visit.query.has("uncommitted"))) }
             button.primary { "Search" }
         }
     }
@@ -121,6 +135,7 @@ fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) 
     let follow = links.follow.as_ref().and_then(|it| with_value(it, &ends));
     html! {
         @if let Some(message) = &scope.problem { (problem(message)) }
+        @if scope.is_held_back { p.muted { "A transaction is still open, so the newest records are not shown. More options can include them." } }
         .tools {
             @if let Some(link) = follow { button.small type="button" data-follow=(link) aria-pressed="false" { "Follow live" } }
             @for (format, label) in [("json", "Export JSON"), ("csv", "Export CSV")] {
@@ -154,7 +169,7 @@ fn ending(search: &RecordSearch, outcome: &SearchOutcome, links: &SearchLinks) -
         (true, false) => "Newer",
     };
     html! {
-        p.summary role="status" {
+        p.summary role="status" data-unread=(outcome.unread.iter().map(|it| it.1.end - it.1.start).sum::<i64>()) {
             @if search.filter.is_empty() { (counted(outcome.shown, "record")) "." }
             @else { (number(outcome.shown)) " found in " (outcome.read.text()) "." }
             @if outcome.unread.is_empty() { " End of results." }

@@ -6,12 +6,16 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::schemas::subject_of;
+use ottla_client::ProducerRecord;
 use ottla_client::text::quantities::format_bytes;
-use ottla_client::{Producer, ProducerConfig, ProducerRecord};
-use ottla_record_formats::{DataFormat, RecordPart, SchemaName};
+use ottla_metadata::registry::{SubjectName, SubjectVersion};
+use ottla_record_formats::schema_text::readable_schema;
+use ottla_record_formats::{DataFormat, RecordPart};
 
 use super::query::format_in;
 use super::record::rights_of;
+use super::writing::{check, send};
+use crate::console::actions::preview::{TOKEN, redeem, token_field};
 use crate::console::actions::steps::{
     area_field, at_this_broker, choice_field, done, form_page, line_field, named, sign_in_needed,
 };
@@ -19,9 +23,12 @@ use crate::console::error::{PageError, PageResult};
 use crate::console::layout::ConsoleSection;
 use crate::console::pages::topic::visible_topic;
 use crate::console::shell_command::ShellCommand;
+use crate::console::text::shown_lines;
 use crate::console::visit::PageRequest;
 use crate::console::{paths, widgets};
 use crate::record_schemas::encode_text;
+
+const SCHEMA_BYTES_MAX: usize = 32 << 10;
 
 /// What the form says.
 struct NewRecord<'a> {
@@ -45,29 +52,26 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
         let record = NewRecord::read(visit, topic)?;
         let key = record.encode(visit, RecordPart::Key).await?;
         let value = record.encode(visit, RecordPart::Value).await?;
-        if visit.form.has("preview") {
-            return Ok(Err(record.preview(visit, [&key, &value])));
-        }
         let headers = Vec::from_iter(
             record
                 .headers
                 .iter()
                 .map(|(name, it)| (*name, Some(it.as_bytes()))),
         );
-        let (key, value, partition) = (key.as_deref(), value.as_deref(), record.partition);
-        send(
-            visit,
-            ProducerRecord {
-                topic,
-                partition,
-                timestamp: None,
-                key,
-                value,
-                headers: &headers,
-            },
-        )
-        .await
-        .map(Ok)
+        let new = ProducerRecord {
+            topic,
+            partition: record.partition,
+            timestamp: None,
+            key: key.as_deref(),
+            value: value.as_deref(),
+            headers: &headers,
+        };
+        if visit.form.has("preview") {
+            let partition = check(visit, &new).await?;
+            return Ok(Err(record.preview(visit, [&key, &value], partition)));
+        }
+        redeem(visit, visit.form.get(TOKEN), "").await?;
+        send(visit, new).await.map(Ok)
     };
     let (preview, problem) = if visit.is_change() {
         match submitting.await {
@@ -85,33 +89,6 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
         &body,
         problem,
     ))
-}
-
-/// Returns the link to the new record.
-pub(in crate::console) async fn send(
-    visit: &PageRequest,
-    record: ProducerRecord<'_>,
-) -> Result<String, PageError> {
-    if !visit.may(Operation::Write, AclResource::Topic(record.topic)) {
-        return Err(PageError::new(
-            StatusCode::FORBIDDEN,
-            "You do not have WRITE permission on the target topic.",
-        ));
-    }
-    let config = ProducerConfig {
-        create_topics: false,
-        ..ProducerConfig::default()
-    };
-    let producer = Producer::new(visit.client(), config);
-    let delivered = async { producer.send(record).await?.wait().await }.await;
-    let delivered = delivered
-        .map_err(|why| PageError::invalid(format!("The record was not acknowledged: {why}")))?;
-    Ok(match delivered.offset {
-        Some(offset) if visit.may(Operation::Read, AclResource::Topic(record.topic)) => {
-            paths::record(record.topic, delivered.partition.partition, offset)
-        }
-        _ => paths::topic(record.topic),
-    })
 }
 
 fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
@@ -139,6 +116,10 @@ fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
                 (line_field("key", "Key", field("key"), "An empty key is null."))
                 (format_field(RecordPart::Key, "Key format"))
             }
+            @if let Some((subject, version)) = latest_schema(visit, topic, RecordPart::Value) {
+                @let schema = visit.image.registry().schema_of(&subject, version);
+                details { summary { "Schema of the value" } pre.source { (shown_lines(&readable_schema(&schema.schema_type, &schema.text, SCHEMA_BYTES_MAX), SCHEMA_BYTES_MAX)) } }
+            }
             (area_field("value", "Value", (field("value"), 8), ""))
             .pair {
                 (format_field(RecordPart::Value, "Value format"))
@@ -147,19 +128,24 @@ fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
             (widgets::switch("tombstone", "Send a null value (a tombstone)", visit.form.has("tombstone")))
             (area_field("headers", "Headers", (field("headers"), 2), "Enter one name=value on each line."))
             (preview)
+            (token_field(visit, ""))
             // The Enter key presses the first button.
             .buttons { button name="preview" value="on" { "Preview" } button.primary { "Produce" } (cancel) }
         }
     }
 }
 
-fn latest_schema(visit: &PageRequest, topic: &str, part: RecordPart) -> Option<SchemaName> {
+fn latest_schema(
+    visit: &PageRequest,
+    topic: &str,
+    part: RecordPart,
+) -> Option<(SubjectName, SubjectVersion)> {
     let registry = visit.image.registry();
     let subject = subject_of(registry, topic, part);
     let latest = registry
         .latest(&subject)
         .filter(|_| visit.subject_rights().shows(&subject));
-    latest.map(|it| SchemaName::Id(it.id))
+    latest.map(|it| (subject, it))
 }
 
 impl<'a> NewRecord<'a> {
@@ -224,7 +210,12 @@ impl<'a> NewRecord<'a> {
         })
     }
 
-    fn preview(&self, visit: &PageRequest, encoded: [&Option<Vec<u8>>; 2]) -> Markup {
+    fn preview(
+        &self,
+        visit: &PageRequest,
+        encoded: [&Option<Vec<u8>>; 2],
+        partition: Option<i32>,
+    ) -> Markup {
         let [key, value] = encoded.map(|it| {
             it.as_ref()
                 .map_or("null".to_owned(), |it| format_bytes(it.len() as f64))
@@ -247,9 +238,9 @@ impl<'a> NewRecord<'a> {
             .map(|(name, value)| format!("{name}={value}"));
         let command = command
             .options("--header", headers)
-            .options("--partition", self.partition);
+            .options("--partition", partition);
         html! {
-            p.notice.good role="status" { "The record is valid. Key: " (key) ". Value: " (value) "." }
+            p.notice.good role="status" { "The record is valid. Key: " (key) ". Value: " (value) "." @if let Some(partition) = partition { " Partition: " (partition) "." } }
             div { h2 { "Equivalent command" } (widgets::command(&at_this_broker(visit, command))) }
         }
     }

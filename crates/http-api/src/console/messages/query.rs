@@ -1,14 +1,16 @@
 //! What a search asks for, from the parameters of its URL, and which offsets that covers.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use hyper::StatusCode;
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::text::timestamps::parse_timestamp;
+use ottla_client::text::timestamps::{NUMBER_MIN, parse_timestamp};
 use ottla_client::{ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::image::TopicImage;
 use ottla_protocol::Offset;
+use ottla_record_formats::filter::FilterExpression;
 use ottla_record_formats::{DataFormat, RecordFilter, RecordFormats};
 
 use super::search::{RecordSearch, SearchOutput, UnreadRanges};
@@ -22,13 +24,20 @@ pub(super) const UNREAD: &str = "unread";
 /// The parameter with the ends of the partitions when the page before was made, as ranges from 0. Empty partitions are
 /// left out.
 pub(super) const AFTER: &str = "after";
+/// The parameter with the ID of the topic when the page before was made.
+pub(super) const TOPIC_ID: &str = "id";
 /// The parameter with the position of a single record: `0:25`.
 pub(in crate::console) const RECORD: &str = "record";
+
+/// How far timestamps may be out of order without a search for the place of a time.
+const DISORDER_OFFSETS: i64 = 200;
 
 pub(super) struct SearchQuery {
     pub(super) search: RecordSearch,
     partitions: Vec<i32>,
     pub(super) start: SearchStart,
+    /// Whether the topic that was followed has been deleted and created again.
+    pub(super) is_recreated: bool,
 }
 
 /// Where a search begins.
@@ -47,6 +56,8 @@ pub(super) struct SearchScope {
     pub(super) ends: UnreadRanges,
     /// Names the partitions that did not answer. They are left out.
     pub(super) problem: Option<String>,
+    /// Whether an open transaction hides the newest records of a partition.
+    pub(super) is_held_back: bool,
 }
 
 pub(in crate::console) fn readable_topic<'a>(
@@ -99,7 +110,7 @@ impl SearchQuery {
         let field = |name| Some(visit.query.get(name)).filter(|it| !it.is_empty());
         let expression = field("path")
             .filter(|it| !it.trim().is_empty())
-            .map(str::parse)
+            .map(|it| FilterExpression::parse(it, true))
             .transpose();
         let expression =
             expression.map_err(|why: String| PageError::invalid(format!("T{}.", &why[1..])))?;
@@ -110,21 +121,28 @@ impl SearchQuery {
                 why[1..].replacen("filter", "list of columns", 1)
             ))
         })?;
+        let is_backward = visit.query.get("order") != "oldest";
+        let entered = entered_start(visit)?;
         let search = RecordSearch {
+            until_ms: match entered {
+                SearchStart::Time(ms) if is_backward => Some(ms),
+                _ => None,
+            },
             columns,
             admission: visit.admission.clone(),
             client: visit.client().clone(),
             topic: Arc::clone(&topic.name),
-            filter: RecordFilter::new(field("q"), field("key"), field("header"), expression),
+            filter: RecordFilter::new(field("q"), field("key"), field("header"), expression)
+                .pasted(),
             formats: RecordFormats {
                 key: format_in(&visit.query, "key-format", DataFormat::Auto)?,
                 value: format_in(&visit.query, "value-format", DataFormat::Auto)?,
             },
-            isolation: match field("committed") {
-                Some(_) => IsolationLevel::ReadCommitted,
-                None => IsolationLevel::ReadUncommitted,
+            isolation: match field("uncommitted").or(field(RECORD)) {
+                Some(_) => IsolationLevel::ReadUncommitted,
+                None => IsolationLevel::ReadCommitted,
             },
-            is_backward: visit.query.get("order") != "oldest",
+            is_backward,
             output,
         };
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -140,28 +158,48 @@ impl SearchQuery {
                 .map(|it| vec![it])
                 .ok_or_else(wrong)
         };
+        let is_recreated = field(TOPIC_ID).is_some_and(|it| it != topic.id.to_string());
+        let start = if is_recreated {
+            SearchStart::After(Vec::new())
+        } else {
+            continued_start(visit)?.unwrap_or(entered)
+        };
         let (partitions, start) = match visit.query.get("partition").trim() {
             _ if visit.query.has(RECORD) => {
                 let (partition, offset) = record_position(visit)?;
                 (existing(Some(partition))?, SearchStart::Record(offset))
             }
-            "" => ((0..count).collect(), start(visit)?),
-            text => (existing(text.parse().ok())?, start(visit)?),
+            "" => ((0..count).collect(), start),
+            text => (existing(text.parse().ok())?, start),
         };
         Ok(SearchQuery {
             search,
             partitions,
             start,
+            is_recreated,
         })
     }
 
     pub(super) async fn scope(&self) -> SearchScope {
-        let (starts, ends) = tokio::join!(
-            self.offsets(OffsetSpec::Earliest),
-            self.offsets(OffsetSpec::Latest)
+        let isolation = self.search.isolation;
+        // These come first, so that a record that arrives meanwhile is not taken for a hidden one.
+        let (starts, written) = tokio::join!(
+            self.offsets(OffsetSpec::Earliest, isolation),
+            self.offsets(OffsetSpec::Latest, IsolationLevel::ReadUncommitted)
         );
+        let ends = self.offsets(OffsetSpec::Latest, isolation).await;
+        let is_held_back = ends
+            .values()
+            .zip(written.values())
+            .any(|it| matches!(it, (Ok(end), Ok(written)) if end < written));
         let mut at_time = match self.start {
-            SearchStart::Time(ms) => self.offsets(OffsetSpec::Timestamp(ms)).await,
+            SearchStart::Time(ms) => {
+                self.offsets(
+                    OffsetSpec::Timestamp(ms.saturating_add(self.search.is_backward.into())),
+                    isolation,
+                )
+                .await
+            }
             _ => BTreeMap::new(),
         };
         let (mut unread, mut reached, mut errors) = (Vec::new(), Vec::new(), Vec::new());
@@ -196,7 +234,12 @@ impl SearchQuery {
                 SearchStart::Offset(offset) => {
                     from(offset.saturating_add(self.search.is_backward.into()))
                 }
-                SearchStart::Time(_) => from(at_time.filter(|it| it.0 >= 0).unwrap_or(end)),
+                SearchStart::Time(ms) => match at_time.filter(|it| it.0 >= 0) {
+                    Some(later) if self.search.is_backward => {
+                        first..self.end_of_time(partition, later..end, *ms).await
+                    }
+                    found => from(found.unwrap_or(end)),
+                },
                 SearchStart::Unread(ranges) => listed(ranges).unwrap_or(end..end),
                 SearchStart::After(ends) => listed(ends).map_or(first, |it| it.end)..end,
                 SearchStart::Record(offset) => *offset..offset.saturating_add(1),
@@ -215,10 +258,46 @@ impl SearchQuery {
             unread,
             ends: reached,
             problem: errors.first().map(problem),
+            is_held_back,
         }
     }
 
-    async fn offsets(&self, spec: OffsetSpec) -> BTreeMap<i32, Result<Offset, ClientError>> {
+    /// An offset after the last record of this time. The range begins with a later record, but that can be the only one with a wrong
+    /// date. The search itself leaves out the later records.
+    async fn end_of_time(&self, number: i32, mut range: Range<Offset>, ms: i64) -> Offset {
+        let partition = TopicPartition::new(Arc::clone(&self.search.topic), number);
+        let mut step = DISORDER_OFFSETS;
+        while range.end - range.start > DISORDER_OFFSETS {
+            let probe = range
+                .start
+                .saturating_add(step.min((range.end - range.start) / 2));
+            let Ok(read) = self
+                .search
+                .client
+                .admin()
+                .read_one_batch(&partition, probe)
+                .await
+            else {
+                break;
+            };
+            if read
+                .batches
+                .first()
+                .is_some_and(|it| it.header.max_timestamp <= ms)
+            {
+                (range.start, step) = (probe, step.saturating_mul(4));
+            } else {
+                range.end = probe;
+            }
+        }
+        range.end
+    }
+
+    async fn offsets(
+        &self,
+        spec: OffsetSpec,
+        isolation: IsolationLevel,
+    ) -> BTreeMap<i32, Result<Offset, ClientError>> {
         let search = &self.search;
         let asked = self
             .partitions
@@ -227,7 +306,7 @@ impl SearchQuery {
         let listed = search
             .client
             .admin()
-            .list_offsets(asked.collect(), search.isolation)
+            .list_offsets(asked.collect(), isolation)
             .await;
         listed
             .into_iter()
@@ -236,7 +315,8 @@ impl SearchQuery {
     }
 }
 
-fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
+/// Where the page before has left off.
+fn continued_start(visit: &PageRequest) -> Result<Option<SearchStart>, PageError> {
     let ranges = |name| {
         let range = |text: &str| {
             let (partition, rest) = text.split_once('.')?;
@@ -249,12 +329,18 @@ fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
         let ranges: Option<_> = visit.query.get(name).split('_').map(range).collect();
         ranges.ok_or_else(|| PageError::invalid("This search link is invalid. Start a new search."))
     };
+    Ok(match () {
+        () if visit.query.has(UNREAD) => Some(SearchStart::Unread(ranges(UNREAD)?)),
+        () if visit.query.has(AFTER) => Some(SearchStart::After(ranges(AFTER)?)),
+        () => None,
+    })
+}
+
+fn entered_start(visit: &PageRequest) -> Result<SearchStart, PageError> {
     let text = visit.query.get("at").trim();
     match text.parse() {
-        _ if visit.query.has(UNREAD) => ranges(UNREAD).map(SearchStart::Unread),
-        _ if visit.query.has(AFTER) => ranges(AFTER).map(SearchStart::After),
         _ if text.is_empty() => Ok(SearchStart::Edge),
-        Ok(offset @ 0..) => Ok(SearchStart::Offset(Offset(offset))),
+        Ok(offset @ 0..NUMBER_MIN) => Ok(SearchStart::Offset(Offset(offset))),
         _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|why| {
             if text.starts_with('@') {
                 return PageError::invalid(why);

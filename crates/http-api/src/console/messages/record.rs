@@ -30,6 +30,8 @@ const HEADERS_MAX: usize = 64;
 pub(in crate::console) struct ShownRecord<'a> {
     admission: &'a Admission,
     decoded: DecodedRecord<'a>,
+    /// Whether it was read from its topic, and is not the copy in a dead letter.
+    is_in_topic: bool,
 }
 
 impl SchemaSource for Admission {
@@ -53,15 +55,20 @@ pub(super) fn rights_of(admission: &Admission) -> SubjectRights<'_> {
 
 impl<'a> ShownRecord<'a> {
     pub(in crate::console) fn new(admission: &'a Admission, decoded: DecodedRecord<'a>) -> Self {
-        ShownRecord { admission, decoded }
+        ShownRecord {
+            admission,
+            decoded,
+            is_in_topic: false,
+        }
     }
 
     pub(super) fn markup(
-        &self,
+        mut self,
         outcome: TransactionOutcome,
         (is_open, columns): (bool, &RecordColumns),
         bytes_max: usize,
     ) -> Markup {
+        self.is_in_topic = true;
         let DecodedRecord {
             topic,
             partition,
@@ -175,21 +182,46 @@ impl<'a> ShownRecord<'a> {
             return html! { em.muted { "null" } };
         };
         let json = decoded.content.json().and_then(|_| decoded.content.text());
+        let json = json.map(|it| indented_json(&it, bytes_max));
+        let text = match &json {
+            Some(json) => shown_lines(json, bytes_max),
+            None => excerpt(&decoded.content, bytes_max).unwrap_or_default(),
+        };
+        // The script fetches what the page has cut or escaped.
+        let source =
+            (text.len() >= bytes_max || text.contains("\\u{")).then(|| self.text_link(part));
         html! {
             pre {
-                @match json.map(|it| indented_json(&it, bytes_max)) {
-                    Some(json) if json.len() <= COLORED_BYTES_MAX.min(bytes_max / 8) => (colored(&json)),
-                    Some(json) => (shown_lines(&json, bytes_max)),
-                    None => (excerpt(&decoded.content, bytes_max).unwrap_or_default()),
+                @match &json {
+                    Some(json) if json.len() <= COLORED_BYTES_MAX.min(bytes_max / 8) => (colored(json)),
+                    _ => (text),
                 }
             }
             .about {
                 small.muted { (format_bytes(stored.len() as f64)) }
                 @if let Some(found) = &decoded.schema { (self.schema_badge(part, found)) }
                 @if let Some(why) = &decoded.problem { small.muted { "Not decoded: " (shown_message(&why.to_string())) } }
-                button.small type="button" data-copy { "Copy" }
+                @if source.is_none() || self.is_in_topic { button.small type="button" data-copy=(source.unwrap_or_default()) { "Copy" } }
             }
         }
+    }
+
+    fn text_link(&self, part: RecordPart) -> String {
+        let DecodedRecord {
+            topic,
+            partition,
+            record,
+            formats,
+            ..
+        } = &self.decoded;
+        let position = format!("{partition}:{}", record.offset);
+        let query = [
+            (RECORD, &*position),
+            ("format", part.name()),
+            ("key-format", formats.key.name()),
+            ("value-format", formats.value.name()),
+        ];
+        paths::with_query(&(paths::topic(topic) + "/export"), &query)
     }
 
     /// It links to a version that has this schema, if the visitor may see one.

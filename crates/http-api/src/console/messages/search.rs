@@ -18,7 +18,7 @@ use ottla_protocol::{ErrorCode, Offset};
 use ottla_record_formats::envelope::write_decoded;
 use ottla_record_formats::filter::RecordColumns;
 use ottla_record_formats::table::write_csv;
-use ottla_record_formats::{DecodedRecord, RecordFilter, RecordFormats};
+use ottla_record_formats::{DecodedRecord, RecordFilter, RecordFormats, RecordPart};
 use tokio::time::Instant;
 
 use super::record::{SHOWN_BYTES_MAX, ShownRecord};
@@ -50,15 +50,21 @@ pub(super) struct RecordSearch {
     pub(super) columns: RecordColumns,
     pub(super) isolation: IsolationLevel,
     pub(super) is_backward: bool,
+    /// Later records are left out.
+    pub(super) until_ms: Option<i64>,
     pub(super) output: SearchOutput,
 }
 
 /// What becomes of the records that are found.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum SearchOutput {
-    Page { is_open: bool },
+    Page {
+        is_open: bool,
+    },
     Json,
     Csv,
+    /// The text of a key or a value.
+    Text(RecordPart),
 }
 
 pub(super) struct SearchOutcome {
@@ -466,7 +472,7 @@ impl RecordSearch {
     ) {
         let decoded =
             DecodedRecord::new((&self.topic, number), record, self.formats, &self.admission);
-        if !self.filter.matches(&decoded) {
+        if self.until_ms.is_some_and(|it| record.timestamp > it) || !self.filter.matches(&decoded) {
             return;
         }
         let text = self.text_of(decoded, outcome, quota.shown_bytes);
@@ -487,6 +493,12 @@ impl RecordSearch {
         outcome: TransactionOutcome,
         shown_bytes: usize,
     ) -> String {
+        // Only a search that asks for them finds such records.
+        let mark = match outcome {
+            TransactionOutcome::Aborted => "aborted",
+            TransactionOutcome::Undecided => "open",
+            TransactionOutcome::NotTransactional | TransactionOutcome::Committed => "",
+        };
         let mut line = Vec::new();
         match self.output {
             SearchOutput::Page { is_open } => {
@@ -495,12 +507,35 @@ impl RecordSearch {
                     .markup(outcome, (is_open, &self.columns), shown_bytes)
                     .into_string();
             }
-            SearchOutput::Json => write_decoded(&decoded, &mut line),
-            SearchOutput::Csv => write_csv(
-                &decoded,
-                &format_timestamp_ms(decoded.record.timestamp),
-                &mut line,
-            ),
+            SearchOutput::Text(part) => {
+                return decoded
+                    .part(part)
+                    .content
+                    .text()
+                    .unwrap_or_default()
+                    .into_owned();
+            }
+            SearchOutput::Json => {
+                write_decoded(&decoded, &mut line);
+                if !mark.is_empty() {
+                    line.splice(1..1, format!(r#""transaction":"{mark}","#).into_bytes());
+                }
+            }
+            SearchOutput::Csv => {
+                let cells = self
+                    .columns
+                    .cells(&decoded, STEP_BYTES_MAX)
+                    .into_iter()
+                    .map(Option::unwrap_or_default);
+                let mark =
+                    (self.isolation == IsolationLevel::ReadUncommitted).then(|| mark.to_owned());
+                write_csv(
+                    &decoded,
+                    &format_timestamp_ms(decoded.record.timestamp),
+                    &Vec::from_iter(cells.chain(mark)),
+                    &mut line,
+                );
+            }
         }
         String::from_utf8(line).expect("both formats are made of text")
     }

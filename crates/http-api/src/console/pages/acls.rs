@@ -16,7 +16,7 @@ use crate::console::widgets::{Tone, badge, link, warning};
 
 const MEMBERS_NAMED_MAX: usize = 50;
 
-pub(super) async fn read_acls(visit: &PageRequest) -> Result<Vec<AclEntry>, PageError> {
+pub(in crate::console) async fn read_acls(visit: &PageRequest) -> Result<Vec<AclEntry>, PageError> {
     if !visit.broker().security.authorizer.is_enabled() {
         return Ok(Vec::new());
     }

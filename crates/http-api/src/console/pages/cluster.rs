@@ -1,8 +1,8 @@
 //! The first page: the brokers, and what is wrong. Partitions are counted of the topics that the visitor may see.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use futures::future::{join, join_all};
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::metadata_runner::{METADATA_GROUP_ID, PEER_LISTENER};
@@ -11,15 +11,17 @@ use ottla_metadata::image::BrokerRegistration;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::NodeId;
 
-use super::object_store::StoreHealth;
+use super::activity::ClusterActivity;
+use super::health::ClusterHealth;
+use super::tenants;
 use super::topics::visible_topics;
 use crate::console::error::PageResult;
-use crate::console::figures::{PartitionHealth, partition_statuses, soon};
+use crate::console::figures::{PartitionHealth, partition_statuses};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::paths;
 use crate::console::text::{DASH, bytes_or_dash, counted, number, shown};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::{Tone, badge, fact};
+use crate::console::widgets::{Tone, badge, fact, problem};
 
 #[derive(Default)]
 struct ClusterTally {
@@ -28,8 +30,8 @@ struct ClusterTally {
     partitions: usize,
     internal_topics: usize,
     internal_partitions: usize,
-    offline: usize,
-    under_replicated: usize,
+    /// The topics with a partition that is not healthy.
+    troubled: Vec<Arc<str>>,
     leaders: BTreeMap<NodeId, usize>,
     replicas: BTreeMap<NodeId, usize>,
 }
@@ -42,47 +44,31 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
         .leader(METADATA_GROUP_ID)
         .map(|it| it.node);
     let brokers: Vec<&BrokerRegistration> = visit.image.brokers().map(|it| &**it).collect();
-    let up = brokers
-        .iter()
-        .filter(|it| is_up(visit, it))
-        .map(|it| it.id)
-        .collect();
-    let (disks, store) = join(disks(visit, &brokers), StoreHealth::of(visit, up)).await;
-    let down = brokers.iter().filter(|it| !is_up(visit, it)).count();
-    let unhealthy = paths::with_query(paths::TOPICS, &[("unhealthy", "on"), ("internal", "on")]);
+    let up = Vec::from_iter(brokers.iter().filter(|it| is_up(visit, it)).map(|it| it.id));
+    let (health, activity) = tokio::join!(
+        ClusterHealth::of(visit, &tally.troubled),
+        ClusterActivity::of(visit, &up)
+    );
     let body = html! {
-        @if controller.is_none() {
-            p.notice.bad { "The cluster has no active controller, so topics and settings cannot \
-                 be changed. A majority of the metadata voters must be running." }
-        }
-        @if down > 0 { p.notice.warning { (counted(down, "broker")) " out of service." } }
-        @if tally.offline > 0 {
-            p.notice.bad { (counted(tally.offline, "partition")) " without a leader. " a href=(unhealthy) { "Show the topics" } }
-        }
-        @if tally.under_replicated > 0 {
-            p.notice.warning {
-                (counted(tally.under_replicated, "partition")) " with replicas that are not in sync. "
-                a href=(unhealthy) { "Show the topics" }
-            }
-        }
-        (store.notices())
+        @for stop in tenants::own_stops(visit) { (problem(&stop)) }
+        (health.notices())
         dl.facts {
-            (fact("Brokers in service", format!("{} of {}", brokers.len() - down, brokers.len())))
+            (fact("Brokers in service", format!("{} of {}", up.len(), brokers.len())))
             (fact("Controller", controller.map_or(DASH.to_owned(), |it| format!("Broker {it}"))))
             (fact("Topics", html! { a href=(paths::TOPICS) { (number(tally.topics)) } }))
             (fact("Partitions", number(tally.partitions)))
-            (fact("Under-replicated", number(tally.under_replicated)))
-            (fact("Without a leader", number(tally.offline)))
-            (store.fact())
+            (activity.facts(visit))
+            (health.backup_fact())
         }
+        (activity.tables(visit))
         h2 { "Brokers" }
         section.card { .scrolls tabindex="0" role="region" aria-label="brokers" { table {
             thead { tr {
                 @for label in ["Broker", "State", "Address"] { th scope="col" { (label) } }
                 th.number scope="col" { "Leaders" } th.number scope="col" { "Replicas" } th scope="col" { "Disk" }
             } }
-            tbody { @for (broker, disks) in brokers.iter().zip(&disks) {
-                tr { (cells(visit, broker, &tally, controller)) td { (disk(disks.as_deref())) } }
+            tbody { @for broker in &brokers {
+                tr { (cells(visit, broker, &tally, controller)) td { (disk(health.disks_of(broker.id))) } }
             } }
         } } }
         @if tally.internal_topics > 0 {
@@ -93,21 +79,12 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
         }
         p.footnote {
             "Cluster " code { (shown(visit.image.cluster_id().unwrap_or(DASH))) } ", as seen by broker " (visit.broker().node_id.0)
-            ". Ottla " (env!("CARGO_PKG_VERSION")) ". " code { "ottla cluster health" } " runs more detailed checks."
+            ". Ottla " (env!("CARGO_PKG_VERSION")) "."
         }
-    };
-    let badges = match () {
-        () if controller.is_none() || tally.offline > 0 => {
-            badge(Tone::Bad, "Partially unavailable")
-        }
-        () if down + tally.under_replicated > 0 || store.has_problem() => {
-            badge(Tone::Warning, "Degraded")
-        }
-        () => badge(Tone::Good, "Healthy"),
     };
     let page = ConsolePage::new(ConsoleSection::Cluster, "Cluster", body);
     Ok(ConsolePage {
-        badges,
+        badges: health.badge(),
         is_live: true,
         ..page
     }
@@ -126,9 +103,11 @@ impl ClusterTally {
                 tally.partitions += topic.partitions.len();
             }
             for (status, partition) in partition_statuses(visit, topic).zip(&topic.partitions) {
-                tally.offline += usize::from(status.health == PartitionHealth::Offline);
-                tally.under_replicated +=
-                    usize::from(status.health == PartitionHealth::UnderReplicated);
+                if status.health != PartitionHealth::Healthy
+                    && tally.troubled.last() != Some(&topic.name)
+                {
+                    tally.troubled.push(Arc::clone(&topic.name));
+                }
                 if let Some(leader) = status.leader {
                     *tally.leaders.entry(leader).or_default() += 1;
                 }
@@ -143,27 +122,6 @@ impl ClusterTally {
 
 fn is_up(visit: &PageRequest, broker: &BrokerRegistration) -> bool {
     !broker.fenced && visit.broker().is_alive(broker.id)
-}
-
-async fn disks(
-    visit: &PageRequest,
-    brokers: &[&BrokerRegistration],
-) -> Vec<Option<Vec<LogDirDescription>>> {
-    let may_ask = visit.may(Operation::Describe, AclResource::Cluster);
-    let mut asked = Vec::new();
-    for broker in brokers {
-        asked.push(async move {
-            (may_ask && is_up(visit, broker)).then_some(())?;
-            soon(
-                visit
-                    .client()
-                    .admin()
-                    .describe_log_dirs_of(broker.id, &BTreeSet::new()),
-            )
-            .await
-        });
-    }
-    join_all(asked).await
 }
 
 fn cells(
@@ -196,11 +154,9 @@ fn cells(
     }
 }
 
-fn disk(directories: Option<&[LogDirDescription]>) -> Markup {
-    let Some(directories) = directories else {
-        return html! { (DASH) };
-    };
+fn disk(directories: &[LogDirDescription]) -> Markup {
     html! {
+        @if directories.is_empty() { (DASH) }
         @for directory in directories { .disk title=(shown(&directory.path)) {
             @if let (None, Some(total), Some(free)) = (directory.error, directory.total_bytes, directory.usable_bytes) {
                 meter aria-label="Disk usage" max=(total) high=(total / 10 * 9) value=(total.saturating_sub(free)) {}

@@ -1,24 +1,25 @@
 //! A group of any type: the frame of its pages, its offsets and its members.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::TopicPartition;
-use ottla_client::admin::{GroupDescription, GroupMember};
+use ottla_client::admin::{GroupDescription, GroupMember, ShareOffset};
 use ottla_client::offsets::positions::{GroupPosition, TotalLag, committed, is_share};
 
 use crate::console::error::{PageError, PageResult};
-use crate::console::group_lag::{LogRanges, total_markup, total_of};
+use crate::console::group_lag::{GroupOffsets, LogRanges, total_markup, total_of};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::paths;
-use crate::console::text::{DASH, counted, number, number_or_dash, shown};
+use crate::console::text::{DASH, counted, number, number_or_dash, shown, shown_lines};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, fact, link, warning};
 
 const PARTITIONS_NAMED_MAX: usize = 8;
+const FOLDED_CHARACTERS_MAX: usize = 20_000;
 
 pub(in crate::console) async fn visible_group(
     visit: &PageRequest,
@@ -106,7 +107,11 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
             td.number { (number_or_dash(it.end.map(|it| it.0))) }
             td { @match readers.get(&it.partition).map_or(&[][..], Vec::as_slice) {
                 [] => (DASH),
-                [member] => (shown(&member.client_id)),
+                [member] => {
+                    a href=(paths::with_query(&(paths::group(&group.id) + "/members"), &[("q", &member.id)])) { (shown(&member.client_id)) }
+                    " " code { (shown(&member.host)) }
+                    div { small.muted { (shown(&member.id)) } }
+                },
                 members => (counted(members.len(), "member")),
             } }
             td.number { @if may_reset {
@@ -155,19 +160,42 @@ async fn positions(
     visit: &PageRequest,
     group: &GroupDescription,
 ) -> Result<Vec<GroupPosition>, PageError> {
-    let committed = committed(visit.client(), &group.id, is_share(group)).await?;
-    let assigned = group
+    let offsets = offsets_in_use(visit, group).await?;
+    let topics = offsets.keys().map(|it| it.topic.clone()).collect();
+    let mut positions = LogRanges::of(visit, &topics)
+        .await
+        .positions(visit, &topics, &offsets);
+    positions
+        .retain(|it| offsets.contains_key(&it.partition) || it.uncommitted_records() != Some(0));
+    Ok(positions)
+}
+
+/// The group's offsets, and an empty one for each other partition that is assigned.
+pub(in crate::console) async fn offsets_in_use(
+    visit: &PageRequest,
+    group: &GroupDescription,
+) -> Result<GroupOffsets, PageError> {
+    let mut offsets = committed(visit.client(), &group.id, is_share(group)).await?;
+    add_assigned(visit, group, &mut offsets);
+    Ok(offsets)
+}
+
+pub(super) fn add_assigned(
+    visit: &PageRequest,
+    group: &GroupDescription,
+    offsets: &mut GroupOffsets,
+) {
+    for partition in group
         .members
         .iter()
         .flat_map(|it| &it.assigned)
-        .filter(|it| is_visible(visit, it));
-    let in_use: BTreeSet<&TopicPartition> = committed.keys().chain(assigned).collect();
-    let topics = in_use.iter().map(|it| it.topic.clone()).collect();
-    let mut positions = LogRanges::of(visit, &topics)
-        .await
-        .positions(visit, &topics, &committed);
-    positions.retain(|it| in_use.contains(&it.partition) || it.uncommitted_records() != Some(0));
-    Ok(positions)
+        .filter(|it| is_visible(visit, it))
+    {
+        offsets.entry(partition.clone()).or_insert(ShareOffset {
+            start: None,
+            lag: None,
+        });
+    }
 }
 
 fn is_visible(visit: &PageRequest, partition: &TopicPartition) -> bool {
@@ -202,7 +230,10 @@ pub(in crate::console) async fn members(visit: &PageRequest) -> PageResult {
             td.number { (number_or_dash(member.progress.as_ref().map(|it| it.epoch))) }
             td {
                 @for name in assigned.iter().take(PARTITIONS_NAMED_MAX) { (badge(Tone::Plain, name)) " " }
-                @if assigned.len() > PARTITIONS_NAMED_MAX { span.muted { "and " (assigned.len() - PARTITIONS_NAMED_MAX) " more" } }
+                @if assigned.len() > PARTITIONS_NAMED_MAX { details {
+                    summary.muted { "and " (assigned.len() - PARTITIONS_NAMED_MAX) " more" }
+                    (shown_lines(&assigned[PARTITIONS_NAMED_MAX..].join(", "), FOLDED_CHARACTERS_MAX))
+                } }
             }
         }
     });

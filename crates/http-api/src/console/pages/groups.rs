@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use maud::{Markup, html};
-use ottla_client::TopicPartition;
 use ottla_client::admin::{GroupListing, SHARE_GROUP, ShareOffset};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::offsets::positions::TotalLag;
 use ottla_protocol::NodeId;
 
-use super::group::state_badge;
+use super::group::{add_assigned, state_badge};
 use super::topic::{topic_page, visible_topic};
 use crate::console::error::PageResult;
 use crate::console::figures::soon;
@@ -26,7 +25,7 @@ use crate::console::widgets::{link, options, warning};
 /// In one request for offsets.
 const GROUPS_AT_ONCE_MAX: usize = 500;
 /// Each costs requests of its own.
-const SHARE_GROUPS_MAX: usize = 256;
+const DESCRIBED_GROUPS_MAX: usize = 256;
 const TOPICS_NAMED_MAX: usize = 3;
 
 const TYPES: [(&str, &str); 5] = [
@@ -44,6 +43,13 @@ struct GroupRow {
     group: GroupListing,
     topics: BTreeSet<Arc<str>>,
     lag: Option<TotalLag>,
+}
+
+impl GroupRow {
+    fn backlog(&self) -> Option<i64> {
+        self.lag
+            .map(|it| it.records.saturating_add(it.uncommitted_records))
+    }
 }
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
@@ -69,7 +75,7 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
         @if unknown > 0 { (warning(&format!("This list may be incomplete: the offsets of {} of \
              the groups could not be fetched.", number(unknown)))) }
         (table)
-        p.footnote { "These groups have committed offsets for this topic. The lag shown is for \
+        p.footnote { "These groups have committed offsets for this topic, or members that read it. The lag shown is for \
              this topic only." }
     };
     Ok(topic_page(visit, topic, body).respond(visit))
@@ -106,8 +112,7 @@ async fn table(
     }
     let columns: Vec<ListColumn<GroupRow>> = vec![
         ListColumn::text("Name").sorted(|a, b| a.group.id.cmp(&b.group.id)),
-        ListColumn::number("Lag")
-            .sorted(|a, b| a.lag.map(|it| it.records).cmp(&b.lag.map(|it| it.records))),
+        ListColumn::number("Lag").sorted(|a, b| a.backlog().cmp(&b.backlog())),
         ListColumn::text("Type").sorted(|a, b| a.group.group_type.cmp(&b.group.group_type)),
         ListColumn::text("State").sorted(|a, b| a.group.state.cmp(&b.group.state)),
         ListColumn::text("Topics"),
@@ -162,8 +167,6 @@ async fn committed(
     groups: &[&GroupListing],
     topic: Option<&str>,
 ) -> OffsetsByGroup {
-    let is_wanted =
-        |it: &(TopicPartition, ShareOffset)| topic.is_none_or(|name| *it.0.topic == *name);
     let (mut shares, mut others) = (Vec::new(), BTreeMap::<NodeId, Vec<&str>>::new());
     for group in groups {
         if group.group_type.eq_ignore_ascii_case(SHARE_GROUP) {
@@ -188,11 +191,11 @@ async fn committed(
                         },
                     )
                 });
-                found.insert(group, known.filter(is_wanted).collect());
+                found.insert(group, known.collect());
             }
         }
     }
-    shares.truncate(SHARE_GROUPS_MAX);
+    shares.truncate(DESCRIBED_GROUPS_MAX);
     for some in shares.chunks(GROUPS_IN_FLIGHT_MAX) {
         let mut asked = Vec::new();
         for group in some {
@@ -201,12 +204,24 @@ async fn committed(
         let responses = join_all(asked).await;
         for (group, offsets) in some.iter().zip(responses) {
             if let Some(offsets) = offsets {
-                found.insert(
-                    (*group).to_owned(),
-                    offsets.into_iter().filter(is_wanted).collect(),
-                );
+                found.insert((*group).to_owned(), offsets);
             }
         }
+    }
+    // A group that has never committed in a topic reads it too.
+    let active = groups
+        .iter()
+        .filter(|it| !matches!(&*it.state, "Empty" | "Dead"))
+        .map(|it| &*it.id);
+    let active = Vec::from_iter(active.take(DESCRIBED_GROUPS_MAX));
+    let described = soon(async { Ok::<_, ()>(admin.describe_groups(&active).await) }).await;
+    for group in described.into_iter().flatten().flatten() {
+        if let Some(offsets) = found.get_mut(&group.id) {
+            add_assigned(visit, &group, offsets);
+        }
+    }
+    for offsets in found.values_mut() {
+        offsets.retain(|it, _| topic.is_none_or(|name| *it.topic == *name));
     }
     found
 }

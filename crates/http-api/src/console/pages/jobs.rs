@@ -3,26 +3,26 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::StreamExt;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::admin::{Job, JobDescription, JobPartition};
-use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
+use ottla_client::admin::{Job, JobDescription, JobPartition, JobSkip};
 use ottla_client::text::escape::escaped_lines;
+use ottla_client::text::quantities::format_bytes;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
 use tokio::time::timeout;
 
+use crate::console::dead_letters::counts::{OpenLetters, open_letters};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
-use crate::console::text::{DASH, number_or_dash, shown, shown_message};
+use crate::console::text::{DASH, number, number_or_dash, shown, shown_message};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::{Tone, badge, command, fact, link, time};
+use crate::console::widgets::{Tone, badge, command, fact, link, time, warning, with_code};
 
 const LOG_WAIT_MAX: Duration = Duration::from_secs(2);
 
@@ -51,16 +51,15 @@ pub(in crate::console) fn visible_job(visit: &PageRequest, name: &str) -> Result
 }
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
-    let admin = visit.client().admin();
-    let described = Vec::from_iter(visible_jobs(visit).map(|it| admin.describe_job(it)));
-    let described: Vec<_> = futures::stream::iter(described)
-        .buffered(GROUPS_IN_FLIGHT_MAX)
-        .collect()
+    let described = visit
+        .client()
+        .admin()
+        .describe_jobs(visible_jobs(visit).collect())
         .await;
     let columns: Vec<ListColumn<JobDescription>> = vec![
         ListColumn::text("Job").sorted(|a, b| a.job.name.cmp(&b.job.name)),
-        ListColumn::text("Kind").sorted(|a, b| a.job.kind.name().cmp(b.job.kind.name())),
         ListColumn::text("State").sorted(|a, b| b.state().cmp(&a.state())),
+        ListColumn::text("Kind").sorted(|a, b| a.job.kind.name().cmp(b.job.kind.name())),
         ListColumn::number("Pending").sorted(|a, b| a.pending_records().cmp(&b.pending_records())),
         ListColumn::text("Next due"),
         ListColumn::text("Target"),
@@ -69,14 +68,16 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let listing = Listing::new(visit, columns, jobs, |it, fits| {
         fits(&it.job.name) || fits(&it.job.topic) || fits(it.job.target())
     });
+    let groups = Vec::from_iter(listing.rows.iter().map(|it| letter_group(&it.job)));
+    let letters = open_letters(visit, &groups).await;
     let example = ShellCommand::new("ottla topic create")
         .name("TOPIC.later")
         .option("--config", format!("{FORWARD_TO}=TOPIC"));
     let body = html! {
         (listing.render("job", html! {}, |job| html! {
             td { (link(&paths::job(&job.job.name), &job.job.name)) }
+            td { (state_badge(job.state())) (losses(job, letters.get(&letter_group(&job.job)))) }
             td { (job.job.kind.name()) }
-            td { (state_badge(job.state())) }
             td.number { (number_or_dash(job.pending_records())) }
             td.whole { (time(job.next_due_ms().unwrap_or(-1))) }
             td { (targets(job)) }
@@ -105,7 +106,13 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         .describe_job(visible_job(visit, name)?)
         .await?;
     let (source, group) = (&job.job, job.job.group());
-    let logs = worker_logs(visit, &job).await;
+    let letter_groups = [letter_group(source)];
+    let (logs, letters) = tokio::join!(
+        worker_logs(visit, &job),
+        open_letters(visit, &letter_groups)
+    );
+    let letters = letters.get(&letter_groups[0]);
+    let may_change = visit.may(Operation::AlterConfigs, AclResource::Group(&group));
     let columns: Vec<ListColumn<(usize, &JobPartition)>> = vec![
         ListColumn::number(if source.kind == JobKind::Capture {
             "Writer"
@@ -127,18 +134,26 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         |it, fits| fits(&it.0.to_string()) || fits(it.1.status.state.name()),
     );
     let body = html! {
-        @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " @for (index, part) in shown_message(reason).split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } } }
+        @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " (with_code(reason)) } }
+        @if let missed @ 1.. = missed_offsets(&job) { (warning(&format!("{} offsets were deleted before the job had read them.", number(missed)))) }
+        @if let Some(OpenLetters { count: 1.., last_reason, .. }) = letters { p.notice.warning { "The last error was: " (shown_message(last_reason)) } }
+        @if let Some(error) = job.table().and_then(|it| it.maintenance_error.as_ref()) { p.notice.warning { "The maintenance of the table fails: " (shown_message(error)) } }
         dl.facts {
             (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
             (fact("Target", targets(&job)))
             @if let Some(topic) = source.dead_letter_topic() {
-                (fact("Dead letters", link(&paths::dead_letters(source.configs.get(RETRY_GROUP).unwrap_or(&group)), topic)))
+                (fact("Dead letters", link(&paths::dead_letters(&letter_groups[0]), topic)))
+                (fact("Open dead letters", letters.map_or(DASH.to_owned(), OpenLetters::text)))
             }
             (fact("Pending", number_or_dash(job.pending_records())))
+            @if let held @ 1.. = job.held_bytes() { (fact("Kept for the job", format_bytes(held as f64))) }
+            @if let Some(topic) = &source.redrive_topic { (fact("Redrives", shown(topic))) }
             @if let Some(table) = job.table() {
                 (fact("Rows", number_or_dash(table.rows)))
                 (fact("Rows with errors", number_or_dash(Some(table.error_rows))))
                 (fact("Missed offsets", number_or_dash(Some(table.missed_offsets))))
+                (fact("Expired rows", number(table.expired_rows)))
+                (fact("Files", number_or_dash(table.data_files)))
                 (fact("Last commit", time(table.committed_ms)))
             }
         }
@@ -146,37 +161,88 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
             p.footnote { "To query the table:" }
             (command(&ShellCommand::new("duckdb").option("-c", table.query())))
         }
-        (listing.render("partition", html! {}, |(number, JobPartition { leader, status })| html! {
-            td.number { (number) }
+        (listing.render("partition", html! {}, |(index, JobPartition { leader, status })| html! {
+            td.number { (index) }
             td { (state_badge(status.state)) }
             td.number { (number_or_dash(status.pending_records)) }
             td.whole { (time(status.next_due_ms.unwrap_or(-1))) }
             td.number { (number_or_dash(leader.map(|it| it.0))) }
             td.number {
-                @if let Some(offset) = status.rejected_offset { a href=(paths::record(&source.topic, *number as i32, offset)) { (offset.0) } } @else { (DASH) }
+                @if let Some(offset) = status.rejected_offset { a href=(paths::record(&source.topic, *index as i32, offset)) { (offset.0) } } @else { (DASH) }
             }
         }))
-        @if let Some(program) = source.configs.get(FUNCTION_JQ) { h2 { "Program" } pre { (escaped_lines(program)) } }
+        @if let Some(program) = source.configs.get(FUNCTION_JQ) {
+            h2 { "Program" }
+            pre.card.source { (escaped_lines(program)) }
+            @if may_change { p.footnote { a.button href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
+        }
+        h2 { "Settings" }
+        .card.scrolls tabindex="0" role="region" aria-label="settings" { table { tbody {
+            @for (name, value) in source.configs.iter().filter(|it| ![FUNCTION_JQ, FUNCTION_WASM].contains(&it.0.as_str())) { tr {
+                td.wraps { code { (shown(name)) } }
+                td.wraps { code { (shown(value)) } }
+                td.number { @if may_change { a href=(change_link(source, name, value)) aria-label={ "Change " (shown(name)) } { "Change" } } }
+            } }
+        } } }
         @if let Some(hash) = source.configs.get(FUNCTION_WASM) { h2 { "WebAssembly module" } pre { (shown(hash)) } }
         @for (broker, log) in &logs { h2 { "Output on broker " (broker.0) } pre { (escaped_lines(log)) } }
         @if let Some(principal) = job.principal() { p.footnote { "The job has the permissions of " (shown(principal)) "." } }
     };
     let is_paused = ottla_broker_state::jobs::is_paused(&visit.image, &group);
-    let (action, label) = if is_paused {
-        ("resume-job", "Resume")
-    } else {
-        ("pause-job", "Pause")
-    };
+    let actions = [
+        (
+            "resume-job",
+            if is_paused { "Resume" } else { "Try again" },
+            is_paused || job.is_held_up(),
+        ),
+        (
+            "skip-records",
+            "Skip records",
+            JobSkip::plan(&job, &[]).is_ok(),
+        ),
+        ("pause-job", "Pause", !is_paused),
+    ];
     let page = ConsolePage {
         is_detail: true,
         is_live: true,
-        badges: state_badge(job.state()),
+        badges: html! { (state_badge(job.state())) (losses(&job, letters)) },
         buttons: html! {
-            @if visit.may(Operation::AlterConfigs, AclResource::Group(&group)) { a.button href=(paths::action_on(action, name)) { (label) } }
+            @for (action, label, _) in actions.iter().filter(|it| it.2 && may_change) { a.button href=(paths::action_on(action, name)) { (label) } }
         },
         ..ConsolePage::new(ConsoleSection::Jobs, name, body)
     };
     Ok(page.respond(visit))
+}
+
+/// The group under which the job's dead letters are listed.
+fn letter_group(job: &Job) -> String {
+    job.configs
+        .get(RETRY_GROUP)
+        .cloned()
+        .unwrap_or_else(|| job.group())
+}
+
+fn missed_offsets(job: &JobDescription) -> u64 {
+    job.statuses().map(|it| it.missed_offsets).sum()
+}
+
+/// A job can be running although its records do not arrive.
+fn losses(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
+    html! {
+        @if let Some(letters) = letters.filter(|it| it.count > 0) { " " (badge(Tone::Warning, &format!("Dead letters: {}", letters.text()))) }
+        @if missed_offsets(job) > 0 { " " (badge(Tone::Warning, "Missed records")) }
+    }
+}
+
+fn change_link(job: &Job, setting: &str, value: &str) -> String {
+    let (kind, name) = match job.kind {
+        JobKind::Forward => ("topic", job.topic.to_string()),
+        JobKind::Function | JobKind::Push | JobKind::Capture => ("group", job.group()),
+    };
+    paths::with_query(
+        &paths::action_on("change-setting", &name),
+        &[("kind", kind), ("setting", setting), ("value", value)],
+    )
 }
 
 /// The recent output of a function on the leaders that respond, if the visitor may read its source.

@@ -45,6 +45,10 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         .name("LINK")
         .option("--source", "HOST:PORT")
         .option("--topic", "TOPIC");
+    if !visit.may(Operation::DescribeConfigs, AclResource::Cluster) {
+        let body = html! { p.card.empty.muted { "To see the links, you need DESCRIBE_CONFIGS permission on the cluster." } };
+        return Ok(ConsolePage::new(ConsoleSection::Links, "Links", body).respond(visit));
+    }
     let body = html! {
         (listing.render("link", html! {}, |it| html! {
             td { (link(&paths::link(&it.name), &it.name)) }

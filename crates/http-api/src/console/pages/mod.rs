@@ -1,12 +1,13 @@
 //! The pages that only read: a file for each, or for a few that are alike.
 
 pub(super) mod acls;
+mod activity;
 pub(super) mod cluster;
 pub(super) mod group;
 pub(super) mod groups;
+mod health;
 pub(super) mod jobs;
 pub(super) mod links;
-mod object_store;
 pub(super) mod quotas;
 pub(super) mod schema_versions;
 pub(super) mod schemas;

@@ -120,7 +120,11 @@ pub(in crate::console) async fn register(visit: &PageRequest) -> PageResult {
             Err(error) => problem = Some(error),
         }
     } else if visit.is_change() {
-        match async { request(visit, "/subjects", "")?.send(visit).await }.await {
+        let registering = async {
+            check_is_new(visit, subject).await?;
+            request(visit, "/subjects", "")?.send(visit).await
+        };
+        match registering.await {
             Ok(_) => return done(visit, "register-schema", &paths::subject(subject)).await,
             Err(error) => problem = Some(error),
         }
@@ -133,7 +137,32 @@ pub(in crate::console) async fn register(visit: &PageRequest) -> PageResult {
     ))
 }
 
+/// The registry would report success, and keep the latest version as it is.
+async fn check_is_new(visit: &PageRequest, subject: &str) -> Result<(), PageError> {
+    let lookup = RegistryRequest {
+        path: format!("/subjects/{}", segment(subject)),
+        ..request(visit, "/subjects", "")?
+    };
+    match lookup.send(visit).await {
+        Ok(found) => Err(PageError::invalid(format!(
+            "This schema is already version {} of the subject, so nothing would be registered.",
+            found["version"]
+        ))),
+        Err(_) => Ok(()),
+    }
+}
+
+/// The sentence in a message such as `{errorType:'…', description:'…', additionalInfo:'…'}`.
+fn description_in(message: &str) -> &str {
+    let described = message.split_once("description:'").map(|it| it.1);
+    described.map_or(message, |it| {
+        it.split_once("', additionalInfo:")
+            .map_or(it.trim_end_matches(['\'', '}']), |it| it.0)
+    })
+}
+
 async fn check(visit: &PageRequest, subject: &str) -> Result<Markup, PageError> {
+    check_is_new(visit, subject).await?;
     let result = request(visit, "/compatibility/subjects", "?verbose=true")?
         .send(visit)
         .await?;
@@ -157,7 +186,7 @@ async fn check(visit: &PageRequest, subject: &str) -> Result<Markup, PageError> 
             p.notice.good role="status" { "The schema is valid and compatible." }
         } @else {
             (widgets::problem("The schema is not compatible with the subject's earlier versions."))
-            ul { @for message in messages.filter(|it| !it.starts_with("{oldSchema:")).take(MESSAGES_MAX) { li { (shown_message(message)) } } }
+            ul { @for message in messages.filter(|it| !["{oldSchema:", "{validateFields:"].iter().any(|start| it.starts_with(start))).take(MESSAGES_MAX) { li { (shown_message(description_in(message))) } } }
         }
         (changes)
         h2 { "Equivalent command" }
@@ -244,7 +273,7 @@ fn form(visit: &PageRequest, checked: &Markup) -> Markup {
                 (line_field("subject", "Subject", &subject, "For the values of the topic my-topic, enter my-topic-value."))
                 (choice_field("type", "Type", &TYPES, &schema_type))
             }
-            (area_field("schema", "Schema", (&text, 14), "For a schema of more than about 20 KiB, run ottla schema register."))
+            (area_field("schema", "Schema", (&text, 14), ""))
             (area_field("references", "References", (&references, 2), "Enter one name=subject:version on each line."))
             (checked)
             // The Enter key presses the first button.

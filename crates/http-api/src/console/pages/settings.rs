@@ -25,6 +25,13 @@ pub(in crate::console) async fn of_broker(visit: &PageRequest) -> PageResult {
         .map(NodeId)
         .filter(|id| visit.image.broker(*id).is_some());
     let id = id.ok_or_else(|| PageError::not_found("broker", name))?;
+    if !visit.broker().is_alive(id) {
+        let message = format!("Broker {id} is not responding, so its settings cannot be shown.");
+        return Err(PageError::new(
+            hyper::StatusCode::SERVICE_UNAVAILABLE,
+            message,
+        ));
+    }
     let body = table(
         visit,
         ConfigResource::Broker(id),
@@ -98,11 +105,12 @@ async fn table(
     let may_change = visit.may(Operation::AlterConfigs, guarded_as);
     let action = paths::action_on("change-setting", name);
     let table = listing.render("setting", html! {}, |entry| html! {
-        td { code { (shown(&entry.name)) } }
-        td { (value(entry)) }
+        td.wraps { code { (shown(&entry.name)) } }
+        td.wraps { (value(entry)) }
         td.whole { (source(entry.source)) }
         td.number { @if may_change && !entry.is_read_only && !entry.is_sensitive {
             @let value = entry.value.as_deref().unwrap_or_default();
+            @let kind = if entry.source == ConfigSource::DynamicBrokerDefault && kind == "broker" { "brokers" } else { kind };
             a href=(paths::with_query(&action, &[("kind", kind), ("setting", &entry.name), ("value", value)]))
                 aria-label={ "Change " (shown(&entry.name)) } { "Change" }
         } }

@@ -1,5 +1,7 @@
 //! The tenants, and what one of them uses of its limits.
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::text::tenant_limits::{format_limit, format_use};
@@ -16,7 +18,7 @@ use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::text::shown_message;
 use crate::console::visit::PageRequest;
-use crate::console::widgets::{Tone, badge, command, fact, link};
+use crate::console::widgets::{Tone, badge, command, fact, link, problem};
 
 const LISTED_LIMITS: [(&str, TenantLimit); 4] = [
     ("Partitions", TenantLimit::Partitions),
@@ -57,7 +59,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let body = html! {
         (listing.render("tenant", html! {}, |(tenant, status)| html! {
             td { (link(&paths::tenant(&tenant.name), &tenant.name)) }
-            td { (state_badge(tenant, status)) }
+            td { (state_badge(visit, tenant, status)) }
             @for (_, limit) in LISTED_LIMITS { td.number { (format_use(limit, status)) } }
         }))
         p.footnote { "A tenant owns the names that begin with its prefixes, and has its own admins and limits:" }
@@ -96,8 +98,9 @@ pub(in crate::console) async fn detail(visit: &PageRequest) -> PageResult {
         ListColumn::number("Limit"),
     ];
     let listing = Listing::new(visit, columns, TenantLimit::ALL, |it, fits| fits(it.name()));
-    let topics = paths::with_query(paths::TOPICS, &[("q", &format!("{name}."))]);
+    let topics = paths::with_query(paths::TOPICS, &[("tenant", name)]);
     let body = html! {
+        @if let Some(stop) = stop_of(visit, tenant, &status) { (problem(&stop.reason)) }
         @for warning in &status.warnings { p.notice.warning { (shown_message(warning)) } }
         dl.facts {
             @for (label, text) in owners.chain(rules).filter(|it| !it.1.is_empty()) { (fact(label, html! { small { (shown_message(&text)) } })) }
@@ -112,17 +115,56 @@ pub(in crate::console) async fn detail(visit: &PageRequest) -> PageResult {
     let page = ConsolePage {
         is_detail: true,
         is_live: true,
-        badges: state_badge(tenant, &status),
+        badges: state_badge(visit, tenant, &status),
         buttons: html! { a.button href=(topics) { "Topics" } },
         ..ConsolePage::new(ConsoleSection::Tenants, name, body)
     };
     Ok(page.respond(visit))
 }
 
-fn state_badge(tenant: &Tenant, status: &TenantStatus) -> Markup {
-    match (tenant.is_suspended, status.is_full) {
-        (true, _) => badge(Tone::Warning, "Suspended"),
-        (false, true) => badge(Tone::Bad, "Full"),
-        (false, false) => badge(Tone::Good, "Active"),
+/// Why the clients of a tenant cannot work.
+struct TenantStop {
+    state: &'static str,
+    reason: String,
+}
+
+/// The state of a tenant also binds its namespaces.
+fn stop_of(visit: &PageRequest, tenant: &Tenant, status: &TenantStatus) -> Option<TenantStop> {
+    let (state, reason) = if tenant.is_suspended {
+        ("Suspended", format!("The {tenant} is suspended."))
+    } else if status.is_full {
+        (
+            "Full",
+            format!("The {tenant} has reached its storage limit, so its topics accept no records."),
+        )
+    } else {
+        let parent = visit.image.tenants().get(tenant.parent()?)?;
+        let (_, status) = visit
+            .broker()
+            .tenant_statuses(&visit.image, [&**parent])
+            .pop()?;
+        return stop_of(visit, parent, &status);
+    };
+    Some(TenantStop { state, reason })
+}
+
+/// For the first page of a tenant's admin.
+pub(super) fn own_stops(visit: &PageRequest) -> BTreeSet<String> {
+    let scope = visit.tenant_scope();
+    if scope.is_empty() {
+        return BTreeSet::new();
     }
+    let own = visible_tenants(visit).filter(|it| scope.includes(&it.name));
+    let statuses = visit.broker().tenant_statuses(&visit.image, own);
+    statuses
+        .iter()
+        .filter_map(|(tenant, status)| Some(stop_of(visit, tenant, status)?.reason))
+        .collect()
+}
+
+fn state_badge(visit: &PageRequest, tenant: &Tenant, status: &TenantStatus) -> Markup {
+    stop_of(visit, tenant, status).map_or_else(
+        || badge(Tone::Good, "Active"),
+        |it| badge(Tone::Bad, it.state),
+    )
 }

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_client::text::durations::format_seconds;
+use ottla_client::text::quantities::format_bytes;
 use ottla_client::{OffsetSpec, TopicPartition};
+use ottla_metadata::config::TopicConfig;
 use ottla_metadata::image::TopicImage;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, SubjectName};
 use ottla_metadata::topic_name::is_internal;
@@ -36,6 +39,16 @@ pub(in crate::console) fn visible_topic<'a>(
     topic.ok_or_else(|| PageError::not_found("topic", name))
 }
 
+/// With the defaults of the brokers.
+pub(in crate::console) fn topic_config(visit: &PageRequest, topic: &TopicImage) -> TopicConfig {
+    visit
+        .broker()
+        .dynamic_config
+        .topic_defaults()
+        .configs
+        .resolve(&topic.configs)
+}
+
 /// With the tabs and buttons that the visitor has the rights for.
 pub(in crate::console) fn topic_page(
     visit: &PageRequest,
@@ -52,6 +65,25 @@ pub(in crate::console) fn topic_page(
     ];
     let tabs = tabs.into_iter().filter(|it| may(it.2));
     let action = |action| paths::action_on(action, &topic.name);
+    let mut actions = vec![
+        (
+            format!(
+                "{}?partitions={}",
+                action("grow-topic"),
+                2 * topic.partitions.len()
+            ),
+            "Double partitions",
+            Operation::AlterConfigs,
+        ),
+        (action("add-partitions"), "Add partitions", Operation::Alter),
+        (
+            action("delete-records"),
+            "Delete records",
+            Operation::Delete,
+        ),
+        (action("delete-topic"), "Delete topic", Operation::Delete),
+    ];
+    actions.retain(|it| may(it.2) && (it.2 == Operation::Alter || !is_internal(&topic.name)));
     ConsolePage {
         is_detail: true,
         badges: PartitionHealth::of_topic(visit, topic).badge(),
@@ -62,13 +94,11 @@ pub(in crate::console) fn topic_page(
                 _ => a.button href=(paths::jobs_matching(&topic.name)) { "Show the jobs" },
             }
             @if may(Operation::Write) && !is_internal(&topic.name) { a.button href={ (paths::topic(&topic.name)) "/produce" } { "Produce" } }
-            @if may(Operation::AlterConfigs) && !is_internal(&topic.name) {
-                a.button href={ (action("grow-topic")) "?partitions=" (2 * topic.partitions.len()) } { "Double partitions" }
-            }
-            @if may(Operation::Alter) { a.button href=(action("add-partitions")) { "Add partitions" } }
-            @if may(Operation::Delete) && !is_internal(&topic.name) {
-                a.button.danger href=(action("delete-records")) { "Delete records" }
-                a.button.danger href=(action("delete-topic")) { "Delete topic" }
+            @if !actions.is_empty() {
+                details.menu {
+                    summary.button { "Actions" }
+                    .card { @for (link, label, _) in &actions { a.danger[label.starts_with("Delete")] href=(link) { (label) } } }
+                }
             }
         },
         tabs: tabs
@@ -138,6 +168,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
             (fact("Replicas", topic.replication_factor()))
             (fact("Records", number_or_dash(figures.records_of(topic))))
             (fact("Size of one replica", bytes_or_dash(figures.size_bytes_of(topic))))
+            @if visit.may(Operation::DescribeConfigs, AclResource::Topic(&topic.name)) { (retention(&topic_config(visit, topic))) }
             @if let Some(source) = source { (fact("Clone of", html! { a href=(paths::topic(&source.name)) { (source.name) } })) }
             (schema(visit, topic, "key", "Key schema"))
             (schema(visit, topic, "value", "Value schema"))
@@ -150,6 +181,32 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         ..topic_page(visit, topic, body)
     }
     .respond(visit))
+}
+
+fn retention(config: &TopicConfig) -> Markup {
+    let policy = [
+        ("compact", config.cleanup.compact),
+        ("delete", config.cleanup.delete),
+    ];
+    let limits = [
+        (config.retention_ms >= 0).then(|| format_seconds(config.retention_ms as f64 / 1000.0)),
+        (config.retention_bytes >= 0).then(|| {
+            format!(
+                "{} per partition",
+                format_bytes(config.retention_bytes as f64)
+            )
+        }),
+    ];
+    let limits = Vec::from_iter(
+        limits
+            .into_iter()
+            .flatten()
+            .filter(|_| config.cleanup.delete),
+    );
+    html! {
+        (fact("Retention", if limits.is_empty() { "No limit".to_owned() } else { limits.join(" or ") }))
+        (fact("Cleanup policy", Vec::from_iter(policy.into_iter().filter(|it| it.1).map(|it| it.0)).join(", ")))
+    }
 }
 
 /// Whether the topic grows, and why not.

@@ -2,6 +2,7 @@
 
 use maud::html;
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::TopicImage;
 use ottla_metadata::topic_name::is_internal;
 
@@ -10,7 +11,7 @@ use crate::console::figures::{LedPartitions, PartitionHealth, partitions_of};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing, matching_rows};
 use crate::console::paths;
-use crate::console::text::{bytes_or_dash, number, number_or_dash};
+use crate::console::text::{bytes_or_dash, number, number_or_dash, shown};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, link, switch};
 
@@ -29,6 +30,9 @@ pub(in crate::console) fn visible_topics(visit: &PageRequest) -> impl Iterator<I
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let listing = listing(visit).await;
     let filters = html! {
+        @if let Some(tenant) = Some(visit.query.get("tenant")).filter(|it| !it.is_empty()) {
+            label.switch { input type="checkbox" name="tenant" value=(tenant) checked; "Only of " (shown(tenant)) }
+        }
         (switch("internal", "Internal", visit.query.has("internal")))
         (switch("unhealthy", "Only unhealthy", visit.query.has("unhealthy")))
     };
@@ -67,7 +71,16 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
 async fn listing(visit: &PageRequest) -> Listing<'_, TopicRow<'_>> {
     let (has_internal, only_unhealthy) =
         (visit.query.has("internal"), visit.query.has("unhealthy"));
+    let tenant = visit.query.get("tenant");
     let rows = visible_topics(visit)
+        .filter(|topic| {
+            tenant.is_empty()
+                || visit
+                    .image
+                    .tenants()
+                    .owners(ResourceType::Topic, &topic.name)
+                    .any(|it| *it.name == *tenant)
+        })
         .filter(|topic| has_internal || !is_internal(&topic.name))
         .map(|topic| TopicRow {
             topic,

@@ -46,6 +46,8 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
             td.names { @for role in roles.take(ROLES_NAMED_MAX) { (link(&paths::acls_of(role), role)) " " } }
             td.whole { a href=(paths::acls_of(&principal)) { (counted(own.len(), "ACL")) } }
             td.number { @if may_change {
+                a href=(paths::action_on("change-password", &user.name)) aria-label={ "Change the password of " (shown(&user.name)) } { "Change password" }
+                " · "
                 a.danger href=(paths::action_on("delete-user", &user.name)) aria-label={ "Delete " (shown(&user.name)) } { "Delete" }
             } }
         }

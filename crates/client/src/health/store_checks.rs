@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::store_report::StoreReport;
 
-use crate::findings::FindingSeverity::{Critical, Note, Warning};
-use crate::findings::{CheckFinding, some_of};
-use crate::survey::ClusterSurvey;
+use crate::health::ClusterSurvey;
+use crate::health::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::health::findings::{CheckFinding, some_of};
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let of_brokers = survey
@@ -209,8 +209,8 @@ mod tests {
     use ottla_protocol::extensions::store_report::{BackupReport, RestoreProgress};
 
     use super::*;
-    use crate::findings::verdict;
-    use crate::survey::testing::three_brokers;
+    use crate::health::findings::verdict;
+    use crate::health::testing::three_brokers;
 
     fn findings(change: impl FnOnce(&mut StoreReport)) -> (&'static str, Vec<&'static str>) {
         let mut survey = three_brokers(&[&[1, 2, 3]]);

@@ -1,10 +1,12 @@
 //! Which moves do not gain, and which groups have lost records. Pure.
 
-use crate::commands::partition::progress::STALLED_ADVICE;
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Note, Warning};
-use crate::quantities::counted;
-use crate::survey::ClusterSurvey;
+use crate::health::ClusterSurvey;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::{Note, Warning};
+use crate::text::quantities::counted;
+
+pub const STALLED_ADVICE: &str = "raise the throttle above the partitions' produce rate, start the \
+    brokers of the new replicas and make room on their disks, or run `ottla partition cancel`";
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let copies = survey.backlogs.iter().flat_map(|it| &it.copies);

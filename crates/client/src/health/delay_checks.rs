@@ -2,9 +2,9 @@
 
 use ottla_protocol::NodeId;
 
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::Note;
-use crate::survey::ClusterSurvey;
+use crate::health::ClusterSurvey;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::Note;
 
 /// Shorter delays are not reported. One or two stalls do not raise a broker's measurement so far.
 const REPORTED_MS_MIN: u64 = 500;
@@ -41,7 +41,7 @@ mod tests {
     use ottla_protocol::extensions::delay_report::DelayReport;
 
     use super::*;
-    use crate::survey::testing::three_brokers;
+    use crate::health::testing::three_brokers;
 
     /// The findings if brokers 1 and 2 have measured these response times and stalls.
     fn findings(measured: [(u64, u64); 2]) -> Vec<String> {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use ottla_protocol::extensions::network_report::BrokenConnection;
 
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::Warning;
-use crate::survey::ClusterSurvey;
+use crate::health::ClusterSurvey;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::Warning;
 
 /// What to do about a problem that broken connections explain.
 pub(super) const REPAIR_NETWORK: &str = "check the network, the firewall rules, the name resolution and the MTU between those \
@@ -38,9 +38,9 @@ mod tests {
     use ottla_protocol::extensions::network_report::NetworkReport;
 
     use super::*;
-    use crate::commands::cluster::checks;
-    use crate::survey::Unanswered;
-    use crate::survey::testing::three_brokers;
+    use crate::health::Unanswered;
+    use crate::health::checks;
+    use crate::health::testing::three_brokers;
 
     /// Broker 1 cannot connect to broker 3, and names no leaders.
     fn with_broken_connection() -> ClusterSurvey {

@@ -1,11 +1,11 @@
 //! Which links do not protect their mirrors. The decisions are pure.
 
-use ottla_client::admin::LinkDescription;
-use ottla_client::{Client, ClientError};
 use ottla_protocol::extensions::links::{MirrorState, MirrorStatus};
 
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::admin::LinkDescription;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::{Client, ClientError};
 
 /// A mirror that has not heard from its source for this long is overdue. A change of leaders takes less.
 const SILENCE_MS_MAX: i64 = 30_000;
@@ -17,9 +17,7 @@ pub(super) async fn ask(client: &Client) -> Result<Vec<CheckFinding>, ClientErro
     Ok(check(&describe_all(client).await?))
 }
 
-pub(in crate::commands) async fn describe_all(
-    client: &Client,
-) -> Result<Vec<LinkDescription>, ClientError> {
+pub async fn describe_all(client: &Client) -> Result<Vec<LinkDescription>, ClientError> {
     let mut links = Vec::new();
     for name in client.admin().list_links().await? {
         links.extend(client.admin().describe_link(&name).await?);
@@ -63,7 +61,7 @@ fn check(links: &[LinkDescription]) -> Vec<CheckFinding> {
     .collect()
 }
 
-pub(in crate::commands) fn is_overdue(link: &LinkDescription) -> bool {
+pub fn is_overdue(link: &LinkDescription) -> bool {
     let is_cut_off = |it: &MirrorStatus| match it.state {
         MirrorState::Stopped => true,
         MirrorState::Waiting | MirrorState::Paused => {
@@ -82,7 +80,7 @@ pub(in crate::commands) fn is_overdue(link: &LinkDescription) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ottla_client::admin::LinkedTopic;
+    use crate::admin::LinkedTopic;
     use ottla_protocol::extensions::links::LinkSettings;
 
     use super::MirrorState::*;

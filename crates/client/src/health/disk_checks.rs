@@ -1,13 +1,13 @@
 //! Which disks of a cluster have failed, are stalled or are slow, and which brokers are short of memory. Pure.
 
-use ottla_client::admin::LogDirDescription;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::disk_report::DiskReport;
 
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Critical, Warning};
-use crate::quantities::format_bytes;
-use crate::survey::ClusterSurvey;
+use crate::admin::LogDirDescription;
+use crate::health::ClusterSurvey;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::{Critical, Warning};
+use crate::text::quantities::format_bytes;
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let of_broker = |&node: &NodeId| {
@@ -100,7 +100,7 @@ mod tests {
     use ottla_protocol::ErrorCode;
 
     use super::*;
-    use crate::survey::testing::{nodes, three_brokers};
+    use crate::health::testing::{nodes, three_brokers};
 
     /// The findings if broker 1 or 2 has this report. Broker 1 leads the only partition.
     fn findings(node: i32, report: DiskReport) -> Vec<String> {

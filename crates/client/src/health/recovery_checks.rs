@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::recovery::RecoveryReport;
 
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Critical, Note, Warning};
-use crate::survey::ClusterSurvey;
+use crate::health::ClusterSurvey;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::{Critical, Note, Warning};
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let of_brokers = survey
@@ -95,9 +95,9 @@ fn two_replicas(survey: &ClusterSurvey) -> Option<CheckFinding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::cluster::checks;
-    use crate::findings::verdict;
-    use crate::survey::testing::{nodes, three_brokers};
+    use crate::health::checks;
+    use crate::health::findings::verdict;
+    use crate::health::testing::{nodes, three_brokers};
 
     #[track_caller]
     fn expect(change: impl FnOnce(&mut RecoveryReport), expected_verdict: &str, expected: &str) {

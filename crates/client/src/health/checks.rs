@@ -2,20 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use ottla_client::TopicPartition;
-use ottla_client::cluster::PartitionMetadata;
 use ottla_protocol::NodeId;
 
 use super::network_checks::{REPAIR_NETWORK, broken_connections};
-use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Critical, Note, Warning};
-use crate::quantities::{counted, format_bytes};
-use crate::survey::{ClusterSurvey, Unanswered};
+use crate::TopicPartition;
+use crate::cluster::PartitionMetadata;
+use crate::health::findings::CheckFinding;
+use crate::health::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::health::{ClusterSurvey, Unanswered};
+use crate::text::quantities::{counted, format_bytes};
 
 /// With less, Ottla accepts no records.
-const FULL_BYTES: u64 = ottla_broker_state::limits::DISK_RESERVE_BYTES;
+pub const FULL_BYTES: u64 = 64 << 20;
 
-pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
+pub fn summary(survey: &ClusterSurvey) -> String {
     let brokers = survey.cluster.brokers.len();
     let (internal, own): (Vec<_>, Vec<_>) = survey.topics.iter().partition(|it| it.is_internal);
     let partitions: usize = own.iter().map(|it| it.partitions.len()).sum();
@@ -32,13 +32,13 @@ pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
     )
 }
 
-pub(in crate::commands) fn unreachable(reason: String) -> CheckFinding {
+pub fn unreachable(reason: String) -> CheckFinding {
     let next = "check --bootstrap-server and the security settings; on a broker's host, check the \
          broker log and run `ottla health --http 127.0.0.1:9680`";
     Critical.finding("unreachable", reason, next)
 }
 
-pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+pub fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     [
         super::network_checks::check(survey),
         brokers(survey),
@@ -291,7 +291,7 @@ fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 }
 
 /// Whether the preferred leader could lead, but another does.
-pub(super) fn is_displaced(partition: &PartitionMetadata) -> bool {
+pub fn is_displaced(partition: &PartitionMetadata) -> bool {
     let preferred = partition
         .replicas
         .first()
@@ -328,11 +328,7 @@ fn cordoned(subject: &str, node: NodeId) -> CheckFinding {
     )
 }
 
-pub(in crate::commands) fn free_space(
-    subject: &str,
-    free: u64,
-    total: u64,
-) -> Option<CheckFinding> {
+pub fn free_space(subject: &str, free: u64, total: u64) -> Option<CheckFinding> {
     let percent = free as f64 / total.max(1) as f64 * 100.0;
     let severity = match percent {
         _ if free < FULL_BYTES => Critical,
@@ -376,7 +372,7 @@ fn unchecked(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let parts = parts.into_iter().filter(|(_, is_unchecked)| *is_unchecked);
     let next = "authenticate as a user with the DESCRIBE permission on the cluster and DESCRIBE_CONFIGS \
          on all topics";
-    let found = Note.finding("unchecked", "the following could not be checked", next);
+    let found = Note.finding(super::UNCHECKED, "the following could not be checked", next);
     Vec::from_iter(found.about(parts.map(|(part, _)| part.to_owned()).collect()))
 }
 
@@ -385,8 +381,8 @@ mod tests {
     use ottla_protocol::ErrorCode;
 
     use super::*;
-    use crate::findings::verdict;
-    use crate::survey::testing::{GIB, nodes, three_brokers};
+    use crate::health::findings::verdict;
+    use crate::health::testing::{GIB, nodes, three_brokers};
 
     #[track_caller]
     fn expect(change: impl FnOnce(&mut ClusterSurvey), expected_verdict: &str, expected: &[&str]) {
