@@ -11,6 +11,7 @@
 //! - [`client`] sends requests to the brokers of a cluster.
 //! - [`admin`] manages topics, offsets, records, configurations and groups.
 //! - [`offsets`] computes the lag of groups and resets their offsets.
+//! - [`health`] surveys a cluster, and finds what is wrong with it.
 //! - [`text`] converts times, sizes and names to and from readable text.
 //! - [`producer`] sends records.
 //! - [`transaction`] writes batches and an offset atomically.

@@ -1,6 +1,7 @@
 //! The requests for ACLs, users, quotas and tenants need a permission on the cluster. The admin of a tenant may send them
 //! too, for what the tenant owns.
 
+use ottla_config::HTTP_LISTENER;
 use ottla_metadata::acl::ResourceType;
 use ottla_metadata::operations::MetadataError;
 use ottla_metadata::tenant::{ManagedResources, Tenant, TenantScope};
@@ -75,7 +76,10 @@ impl RequestContext<'_> {
 
     /// Whether the client is this user itself, and does not act for it with a delegation token.
     pub fn is_own_user(&self, user: &str) -> bool {
-        self.peer.may_delegate && self.peer.principal == Principal::user(user)
+        // The HTTP port accepts no delegation tokens.
+        let is_itself =
+            self.peer.may_delegate || *self.peer.listener == *HTTP_LISTENER && !self.peer.is_job;
+        is_itself && self.peer.principal == Principal::user(user)
     }
 
     /// The error for a resource that the client has no permission for. A member of a tenant is told if the name is the cause.

@@ -26,14 +26,14 @@ for (const usesKeyboard of [false, true]) {
     await look("topic");
     await visitor.follow("Groups");
     await shows("billing", ["billing", "1,000", "classic", "Stable", "orders"]);
-    assert.deepEqual(await visitor.names(), ["billing", "shipping"]);
+    assert.deepEqual(await visitor.names(), ["billing", "shipping", "totals"]);
     await visitor.follow("Settings");
     assert.deepEqual((await visitor.rows())[0], ["retention.ms", "259200000 3 days", "this topic", "Change"]);
     await look("settings");
 
     await visitor.goTo("Groups");
     assert.deepEqual((await visitor.rows()).map((cells) => cells[2]), ["classic", "consumer", "streams", "share"]);
-    await visitor.sees(async () => assert.deepEqual((await visitor.rows()).map((cells) => cells[1]), ["1,000", "50", "–", "7"]));
+    await visitor.sees(async () => assert.deepEqual((await visitor.rows()).map((cells) => cells[1]), ["1,000", "50", "up to 1,200", "7"]));
     await look("groups");
     await visitor.follow("billing");
     await visitor.sees(async () => assert.match((await row("orders")).join("|"), /^orders\|0\|1,000\|200\|1,200\|by-hand \/127\.0\.0\.1 \S{20,}\|Reset$/));

@@ -97,8 +97,8 @@ impl ClusterActivity {
         });
         html! {
             .panels {
-                (panel(["Busiest topics", "Produced", "No topic is being written to."], paths::topic, topics.map(|(name, it)| (name, rate(it)))))
-                (panel(["Groups that lag most", "Records", "No group is behind."], paths::group, groups.map(|(name, it)| (name, number(it as i64)))))
+                (panel(["Busiest topics", "Produced", "No writes have been measured."], paths::topic, topics.map(|(name, it)| (name, rate(it)))))
+                (panel(["Groups that lag most", "Records", "No lag has been measured."], paths::group, groups.map(|(name, it)| (name, number(it as i64)))))
                 @if !self.letters.is_empty() {
                     (panel(["Dead letters", "Open", ""], paths::dead_letters, self.letters.iter().map(|it| (&*it.0, it.1.clone()))))
                 }

@@ -60,7 +60,11 @@ impl ClusterHealth {
                 .findings(survey, std::future::ready(Ok(jobs)))
                 .await;
         }
-        findings.retain(|it| !LEFT_OUT.contains(&it.check));
+        // The table of brokers shows the free space.
+        findings.retain(|it| {
+            !LEFT_OUT.contains(&it.check)
+                && (it.check, it.severity) != ("disk-space", FindingSeverity::Note)
+        });
         findings.sort_by_key(|it| it.severity);
         ClusterHealth { survey, findings }
     }

@@ -174,7 +174,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         @if let Some(program) = source.configs.get(FUNCTION_JQ) {
             h2 { "Program" }
             pre.card.source { (escaped_lines(program)) }
-            @if may_change { p.footnote { a.button href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
+            @if may_change { p.footnote { a href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
         }
         h2 { "Settings" }
         .card.scrolls tabindex="0" role="region" aria-label="settings" { table { tbody {
