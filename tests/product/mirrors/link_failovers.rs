@@ -225,6 +225,16 @@ fn standby() {
         response[8..],
         ErrorCode::RebootstrapRequired.code().to_be_bytes()
     );
+    // Any other client is disconnected, and does not have to wait for its timeout.
+    let mut socket =
+        TcpStream::connect(broker.bootstrap_with("SASL_PLAINTEXT")).expect("it listens");
+    socket
+        .write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff")
+        .expect("it reads");
+    socket
+        .set_read_timeout(Some(std::time::Duration::from_secs(8)))
+        .expect("it is valid");
+    assert_eq!(socket.read(&mut response).expect("it is closed"), 0);
     west.run("link promote dr --idle 100ms");
     assert!(connects());
 }

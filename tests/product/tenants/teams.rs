@@ -59,7 +59,10 @@ fn a_team_sees_its_own_sizes_and_metrics() {
         "{page}"
     );
     site.create_user("ann", "acme.app");
-    site.expect_error("acme.app", "user password acme.app", "permission denied");
+    site.expect_error("acme.app", "user password ann", "permission denied");
+    site.tool("acme.app", "user password acme.app")
+        .stdin("changed")
+        .succeed();
     site.expect_error("ann", "user delete ann --yes", "can manage only users");
     site.tool("ann", "user password ann")
         .stdin("changed")

@@ -28,6 +28,7 @@ pub(crate) fn add(suite: &mut Suite) {
         a_store_without_rounds_is_read_as_it_is_now,
         a_resumed_restore_has_what_is_set_aside_and_what_is_only_tiered,
         a_topic_is_restored_and_cloned_just_after_a_broker_has_died,
+        a_job_that_writes_to_a_restored_topic_is_paused_and_can_fill_the_gap,
         a_restore_does_not_take_over_the_store_of_a_paused_cluster,
     );
 }
@@ -193,14 +194,39 @@ fn a_topic_is_restored_and_cloned_just_after_a_broker_has_died() {
     write(&brokers[0].bootstrap(), "t", 0..50, "good");
     run(&brokers[0], "store backup");
     let expected = table(&brokers[0].bootstrap(), "t");
-    brokers[2].kill();
+    brokers[0].kill();
     for (command, name) in [
         ("restore --topic t --as", "restored"),
         ("topic clone t", "cloned"),
     ] {
-        run(&brokers[0], &format!("{command} {name}"));
-        assert_eq!(table(&brokers[0].bootstrap(), name), expected);
+        run(&brokers[1], &format!("{command} {name}"));
+        assert_eq!(table(&brokers[1].bootstrap(), name), expected);
     }
+}
+
+fn a_job_that_writes_to_a_restored_topic_is_paused_and_can_fill_the_gap() {
+    let store = DirectoryStore::new();
+    let broker = JobBroker(start(on_demand(&store).with(DELAY, "3600000")));
+    broker.run("topic create in out");
+    broker
+        .function("create f --topic in --to out", ".")
+        .succeed();
+    broker.feed("1");
+    broker.expect_values("out", &["1"]);
+    broker.run("store backup");
+    let before = clock::system().now_ms();
+    broker.feed("2");
+    broker.expect_values("out", &["1", "2"]);
+    broker.run("topic delete out --yes");
+    broker
+        .run(&format!("restore --topic out --time {before}"))
+        .expect_text("Job f writes to this topic");
+    broker.expect_job("f", "paused");
+    broker.run(&format!(
+        "group reset-offsets ottla.job.f --all-topics --to @{before} --execute"
+    ));
+    broker.run("job resume f");
+    broker.expect_values("out", &["1", "2"]);
 }
 
 fn a_restore_does_not_take_over_the_store_of_a_paused_cluster() {

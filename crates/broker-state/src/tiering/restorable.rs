@@ -51,7 +51,7 @@ pub async fn list_restorable(
             rounds: rounds.get(&id).copied().filter(|_| has_records),
         })
     };
-    let reads = Vec::from_iter(ids.into_iter().map(|id| describe(id)));
+    let reads = Vec::from_iter(ids.into_iter().map(describe));
     let mut topics: Vec<_> = stream::iter(reads)
         .buffered(DEFINITIONS_AT_ONCE)
         .try_collect()

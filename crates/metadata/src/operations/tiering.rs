@@ -65,6 +65,10 @@ fn invalid(text: impl Into<String>) -> MetadataError {
     MetadataError::new(ErrorCode::InvalidRequest, text.into())
 }
 
+fn state_record(state: StoreState) -> MetadataRecord {
+    MetadataRecord::StoreState(StoreStateRecord { state })
+}
+
 impl AlterStore {
     pub(crate) fn decide(
         self,
@@ -77,9 +81,7 @@ impl AlterStore {
             AlterStore::SetState(StoreState::Restoring) if image.topic_count() > 0 => {
                 return Err(invalid("only a cluster without topics can be restored"));
             }
-            AlterStore::SetState(state) => {
-                vec![MetadataRecord::StoreState(StoreStateRecord { state })]
-            }
+            AlterStore::SetState(state) => vec![state_record(state)],
             AlterStore::AdvanceProof { previous, .. }
                 if ownership.is_paused
                     || ownership.proof.map_or(Uuid::nil(), |proof| proof.id) != previous =>
@@ -100,8 +102,7 @@ impl AlterStore {
             AlterStore::Adopt { generation, id } => {
                 let mut records =
                     set_ownership(image, true, Some(new_proof(image, generation, id, None)))?;
-                let state = StoreState::Claimed;
-                records.push(MetadataRecord::StoreState(StoreStateRecord { state }));
+                records.push(state_record(StoreState::Claimed));
                 records
             }
             AlterStore::SetPaused(is_paused) if is_paused == ownership.is_paused => Vec::new(),

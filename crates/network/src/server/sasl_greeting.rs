@@ -178,9 +178,11 @@ impl SaslGreeting<'_> {
             // Only ApiVersions is left.
             request => {
                 let reply = self.service.handle(&self.peer, &header, request);
-                if let HandlerReply::Now(ResponseAction::Send(response)) = reply {
-                    self.respond(&header, response).await?;
-                }
+                let HandlerReply::Now(ResponseAction::Send(response)) = reply else {
+                    // The broker serves no clients on this listener. A client would otherwise wait for the response.
+                    return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+                };
+                self.respond(&header, response).await?;
                 self.expected = Expected::Handshake;
                 Ok(None)
             }

@@ -51,6 +51,7 @@ struct WayBack {
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Way {
+    Switchover,
     Wait,
     Survivors,
     Store,
@@ -60,6 +61,7 @@ enum Way {
 impl Way {
     fn title(self) -> &'static str {
         match self {
+            Way::Switchover => "End the switchover",
             Way::Wait => "Wait",
             Way::Survivors => "Continue with what has survived",
             Way::Store => "Restore from the object store",
@@ -166,10 +168,26 @@ impl Incident {
         }
         unavailable.extend(loading);
         let mut ways = Vec::new();
-        if unavailable.is_empty() && !self.lacks_quorum() {
-            situation.push("All partitions are available. To undo a mistake, restore a topic as it was before.".to_owned());
-        } else {
+        if let Some(link) = self
+            .links
+            .iter()
+            .flatten()
+            .find(|it| it.is_switching_over())
+        {
+            situation.push(
+                "A switchover has not ended, so it may be that neither cluster accepts writes."
+                    .to_owned(),
+            );
+            ways.push(Way::Switchover.loses(
+                "nothing",
+                vec!["Unless the command is still running, run it again on the cluster that is to be the primary.".to_owned()],
+                vec![format!("ottla link switchover {}", shell_word(&link.name))],
+            ));
+        }
+        if !unavailable.is_empty() || self.lacks_quorum() {
             ways.extend([self.waiting(&down), self.survivors(&down)]);
+        } else if ways.is_empty() {
+            situation.push("All partitions are available. To undo a mistake, restore a topic as it was before.".to_owned());
         }
         ways.push(self.store());
         ways.extend(self.standbys());
@@ -187,7 +205,7 @@ impl Incident {
             .map(|(name, _)| name)
     }
 
-    fn lacks_quorum(&self) -> bool {
+    pub(super) fn lacks_quorum(&self) -> bool {
         let networks = &self.survey.networks;
         match &self.survey.quorum {
             _ if !networks.is_empty() && networks.values().all(|it| !it.has_controller) => true,
@@ -257,7 +275,14 @@ impl Incident {
 
     fn store(&self) -> WayBack {
         let survey = &self.survey;
-        if survey.stores.is_empty() {
+        if survey
+            .log_dirs
+            .values()
+            .any(|it| matches!(it, Err(Unanswered::Rejected(_))))
+        {
+            return Way::Store
+                .is_closed("You need DESCRIBE permission on the cluster to see its object store.");
+        } else if survey.stores.is_empty() {
             return Way::Store.is_closed("No broker reports an object store (ottla.remote.url). If you have a file, use `ottla restore FILE`.");
         }
         let ages = survey
@@ -291,6 +316,8 @@ impl Incident {
                 some_of(&lacking)
             )
         }));
+        let unusable = survey.stores.values().find_map(|it| it.unusable.as_ref());
+        details.extend(unusable.map(|it| format!("The brokers cannot use the store now: {it}.")));
         if !affected.is_empty() && !stored.is_empty() && !self.lacks_quorum() {
             details.push(
                 "No round of backups is complete while a partition has no leader. If it cannot return, delete its topic after \

@@ -1,5 +1,7 @@
 //! `ottla recover` without a subcommand. It gathers the facts for the [`advice`](super::advice), and changes nothing.
 
+use std::time::Duration;
+
 use clap::Args;
 use ottla_client::Client;
 use ottla_client::admin::ConfigResource;
@@ -11,6 +13,8 @@ use super::stuck::StuckRestore;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::survey::SurveyArgs;
+
+const ELECTION_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 pub(super) struct AdvisorArgs {
@@ -24,8 +28,18 @@ pub(super) struct AdvisorArgs {
 
 impl AdvisorArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let (advice, result) = match self.survey.take().await {
-            Ok((client, survey)) => (self.examine(&client, survey).await.advice(), Ok(())),
+        let mut incident = self.examine_cluster().await;
+        // During an election, running brokers can seem to be lost.
+        if incident.as_ref().is_ok_and(Incident::lacks_quorum) {
+            message!(
+                "the cluster has no controller; checking again in {} s",
+                ELECTION_WAIT.as_secs()
+            );
+            tokio::time::sleep(ELECTION_WAIT).await;
+            incident = self.examine_cluster().await;
+        }
+        let (advice, result) = match incident {
+            Ok(incident) => (incident.advice(), Ok(())),
             Err(CommandError::Failed(reason)) => (
                 Advice::without_cluster(&reason),
                 Err(CommandError::PartlyFailed),
@@ -40,6 +54,11 @@ impl AdvisorArgs {
         }
         output.finish()?;
         result
+    }
+
+    async fn examine_cluster(&self) -> Result<Incident, CommandError> {
+        let (client, survey) = self.survey.take().await?;
+        Ok(self.examine(&client, survey).await)
     }
 
     async fn examine(&self, client: &Client, survey: ClusterSurvey) -> Incident {

@@ -56,6 +56,8 @@ pub(super) struct TopicRestore {
     plan: RestoredTopic,
     /// The jobs that read a topic with the new name.
     readers: Vec<Job>,
+    /// The jobs that write to it.
+    writers: Vec<Job>,
     skips_groups: bool,
 }
 
@@ -93,11 +95,16 @@ impl TopicRestore {
             .await?;
         check_understood(&request, &plan)?;
         let mut readers = session.client.admin().jobs().await?;
+        let writers = readers
+            .iter()
+            .filter(|job| job.target_topics().any(|it| it == request.name));
+        let writers = writers.cloned().collect();
         readers.retain(|it| it.kind != JobKind::Forward && *it.topic == *request.name);
         let restore = TopicRestore {
             request,
             plan,
             readers,
+            writers,
             skips_groups,
         };
         let TopicRestore {
@@ -116,6 +123,7 @@ impl TopicRestore {
         let positions = restore.positions(plan);
         let mut lines = plan_lines(request, plan, &positions);
         lines.extend(readers.iter().map(|it| reader_line(it, &positions)));
+        lines.extend(restore.writers.iter().map(writer_line));
         print_plan(&lines)?;
         check_loss(
             plan.partitions.iter().any(|it| it.missing_segments > 0),
@@ -132,7 +140,7 @@ impl TopicRestore {
             self.positions(&self.plan).commit(client, true).await?;
             return wait_for_records(session, name, self.plan.partitions.len()).await;
         }
-        for job in &self.readers {
+        for job in self.readers.iter().chain(&self.writers) {
             client
                 .admin()
                 .set_job_paused(&job.group(), true, false)
@@ -218,6 +226,17 @@ fn reader_line(job: &Job, positions: &TopicPositions) -> String {
     format!(
         "Job {} reads this topic, and will be paused. When you resume it with `ottla job resume`, {next}.",
         job.name
+    )
+}
+
+/// Its position is later than the backup, so it would leave a gap in its results.
+fn writer_line(job: &Job) -> String {
+    format!(
+        "Job {} writes to this topic, and will be paused, because the topic lacks its later results. To write them again, run \
+         `ottla group reset-offsets {} --all-topics --to TIME --execute` with a time before the backup, which can repeat some \
+         results. Then run `ottla job resume`.",
+        job.name,
+        job.group()
     )
 }
 

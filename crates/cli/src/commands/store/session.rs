@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use ottla_client::health::{Unanswered, ask};
 use ottla_client::{Client, ClientError};
 use ottla_protocol::extensions::store_command::{StoreCommand, StoreDirectory};
 use ottla_protocol::{ErrorCode, NodeId};
@@ -15,6 +16,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 
 pub(in crate::commands) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const PROBE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// A broker may list the directories of all topics before it responds.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(300);
 
@@ -76,6 +78,18 @@ impl StoreSession {
         }
         if brokers.is_empty() {
             return Err(CommandError::failed("no broker is in service"));
+        }
+        // A broker that has died is fenced only some seconds later.
+        for index in 0..brokers.len() {
+            let answer = ask(
+                PROBE_WAIT_MAX,
+                client.admin().describe_delays(brokers[index]),
+            )
+            .await;
+            if !matches!(answer, Err(Unanswered::Failed(_))) {
+                brokers.rotate_left(index);
+                break;
+            }
         }
         Ok(StoreSession {
             client,

@@ -134,10 +134,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         |it, fits| fits(&it.0.to_string()) || fits(it.1.status.state.name()),
     );
     let body = html! {
-        @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " (with_code(reason)) } }
-        @if let missed @ 1.. = missed_offsets(&job) { (warning(&format!("{} offsets were deleted before the job had read them.", number(missed)))) }
-        @if let Some(OpenLetters { count: 1.., last_reason, .. }) = letters { p.notice.warning { "The last error was: " (shown_message(last_reason)) } }
-        @if let Some(error) = job.table().and_then(|it| it.maintenance_error.as_ref()) { p.notice.warning { "The maintenance of the table fails: " (shown_message(error)) } }
+        (notices(&job, letters))
         dl.facts {
             (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
             (fact("Target", targets(&job)))
@@ -171,20 +168,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
                 @if let Some(offset) = status.rejected_offset { a href=(paths::record(&source.topic, *index as i32, offset)) { (offset.0) } } @else { (DASH) }
             }
         }))
-        @if let Some(program) = source.configs.get(FUNCTION_JQ) {
-            h2 { "Program" }
-            pre.card.source { (escaped_lines(program)) }
-            @if may_change { p.footnote { a href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
-        }
-        h2 { "Settings" }
-        .card.scrolls tabindex="0" role="region" aria-label="settings" { table { tbody {
-            @for (name, value) in source.configs.iter().filter(|it| ![FUNCTION_JQ, FUNCTION_WASM].contains(&it.0.as_str())) { tr {
-                td.wraps { code { (shown(name)) } }
-                td.wraps { code { (shown(value)) } }
-                td.number { @if may_change { a href=(change_link(source, name, value)) aria-label={ "Change " (shown(name)) } { "Change" } } }
-            } }
-        } } }
-        @if let Some(hash) = source.configs.get(FUNCTION_WASM) { h2 { "WebAssembly module" } pre { (shown(hash)) } }
+        (definition(source, may_change))
         @for (broker, log) in &logs { h2 { "Output on broker " (broker.0) } pre { (escaped_lines(log)) } }
         @if let Some(principal) = job.principal() { p.footnote { "The job has the permissions of " (shown(principal)) "." } }
     };
@@ -212,6 +196,34 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         ..ConsolePage::new(ConsoleSection::Jobs, name, body)
     };
     Ok(page.respond(visit))
+}
+
+fn notices(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
+    html! {
+        @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " (with_code(reason)) } }
+        @if let missed @ 1.. = missed_offsets(job) { (warning(&format!("{} offsets were deleted before the job had read them.", number(missed)))) }
+        @if let Some(OpenLetters { count: 1.., last_reason, .. }) = letters { p.notice.warning { "The last error was: " (shown_message(last_reason)) } }
+        @if let Some(error) = job.table().and_then(|it| it.maintenance_error.as_ref()) { p.notice.warning { "The maintenance of the table fails: " (shown_message(error)) } }
+    }
+}
+
+fn definition(source: &Job, may_change: bool) -> Markup {
+    html! {
+        @if let Some(program) = source.configs.get(FUNCTION_JQ) {
+            h2 { "Program" }
+            pre.card.source { (escaped_lines(program)) }
+            @if may_change { p.footnote { a href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
+        }
+        h2 { "Settings" }
+        .card.scrolls tabindex="0" role="region" aria-label="settings" { table { tbody {
+            @for (name, value) in source.configs.iter().filter(|it| ![FUNCTION_JQ, FUNCTION_WASM].contains(&it.0.as_str())) { tr {
+                td.wraps { code { (shown(name)) } }
+                td.wraps { code { (shown(value)) } }
+                td.number { @if may_change { a href=(change_link(source, name, value)) aria-label={ "Change " (shown(name)) } { "Change" } } }
+            } }
+        } } }
+        @if let Some(hash) = source.configs.get(FUNCTION_WASM) { h2 { "WebAssembly module" } pre { (shown(hash)) } }
+    }
 }
 
 /// The group under which the job's dead letters are listed.
