@@ -116,6 +116,7 @@ scenario("users change their own password, and a form outlasts the session", asy
   }
   await visitor.signIn("cleo", "other");
   await visitor.open("/ui/topics/orders/produce");
+  await visitor.choose("Value format", "text");
   await visitor.fill("Value", "two\nlines");
   await visitor.page.context().clearCookies();
   await visitor.press("Produce");
