@@ -88,9 +88,6 @@ pub const STARTUP_PARTITIONS_TIMEOUT: Duration = Duration::from_secs(30);
 /// Segment and index files that are memory-mapped at once; Linux allows a process 65,530 mappings.
 pub const MAPPED_FILES_MAX: usize = 16 * 1024;
 
-/// Free disk space below which produce requests are rejected, so that retention and deletion still work.
-pub const DISK_RESERVE_BYTES: u64 = 64 << 20;
-
 /// How long an admin request that has no timeout of its own waits for a controller. Kafka's brokers wait as long.
 pub const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 

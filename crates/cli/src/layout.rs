@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use ottla_broker_state::limits::DISK_RESERVE_BYTES;
 use ottla_client::admin::{
     DescribedBroker, LogDirDescription, OngoingReassignment, PartitionReassignment,
 };
@@ -18,6 +17,7 @@ use ottla_metadata::balance::{
     BrokerModel, ClusterModel, DiskModel, PartitionLoad, PartitionModel, PlacementFailure,
 };
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::disk_report::DISK_RESERVE_BYTES;
 use ottla_storage::VolumeSpace;
 use tokio::time::timeout;
 

@@ -31,24 +31,33 @@ impl SchemaSource for ReadableSchemas<'_> {
     }
 }
 
-/// Encodes a key or a value that a user has typed. The format `schema` means the latest one of the topic. May block.
-pub(crate) fn encode_text(
+/// The latest schema of a topic's subject. May block.
+pub(crate) fn latest_schema(
     rights: SubjectRights<'_>,
     (topic, part): (&str, RecordPart),
-    format: DataFormat,
+) -> Result<FoundSchema, String> {
+    let image = rights.broker.metadata_cache.current();
+    let subject = subject_of(image.registry(), topic, part);
+    let latest = image
+        .registry()
+        .latest(&subject)
+        .filter(|_| rights.shows(&subject));
+    let latest =
+        latest.ok_or_else(|| format!("the subject {topic}-{} has no schema", part.name()))?;
+    let found = ReadableSchemas(rights).find(topic, part, SchemaName::Id(latest.id));
+    found.map_err(|it| it.to_string())
+}
+
+/// Encodes a key or a value that a user has typed. The format `schema` means the latest one of the topic, and `message` names
+/// another Protobuf message than its first. May block.
+pub(crate) fn encode_text(
+    rights: SubjectRights<'_>,
+    place: (&str, RecordPart),
+    (format, message): (DataFormat, Option<String>),
     text: &str,
 ) -> Result<Vec<u8>, String> {
     let encoder = if format == DataFormat::Schema {
-        let image = rights.broker.metadata_cache.current();
-        let subject = subject_of(image.registry(), topic, part);
-        let latest = image
-            .registry()
-            .latest(&subject)
-            .filter(|_| rights.shows(&subject));
-        let latest =
-            latest.ok_or_else(|| format!("the subject {topic}-{} has no schema", part.name()))?;
-        let found = ReadableSchemas(rights).find(topic, part, SchemaName::Id(latest.id));
-        PartEncoder::Schema(found.map_err(|it| it.to_string())?, None)
+        PartEncoder::Schema(latest_schema(rights, place)?, message)
     } else {
         PartEncoder::Format(format)
     };
@@ -67,7 +76,7 @@ pub(crate) fn encode_key(
     let subject = subject_of(image.registry(), topic, RecordPart::Key);
     let mut versions = Vec::from_iter(image.registry().versions(&subject).rev());
     if format != DataFormat::Schema || versions.is_empty() || !rights.shows(&subject) {
-        let key = encode_text(rights, (topic, RecordPart::Key), format, text);
+        let key = encode_text(rights, (topic, RecordPart::Key), (format, None), text);
         return key.map(|it| vec![it]).map_err(KeyEncodingError::Mismatch);
     } else if versions.len() > KEY_VERSIONS_MAX {
         return Err(KeyEncodingError::TooMany);

@@ -41,6 +41,7 @@ pub mod header;
 pub mod limits;
 pub mod messages;
 pub mod partitioner;
+pub mod principals;
 pub mod records;
 pub mod request;
 pub mod response;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use ottla_schema::SchemaType;
+use ottla_schema::{DataField, DataType, SchemaType, UnionRole};
+use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
 use crate::json::indented_json;
@@ -61,4 +62,41 @@ impl DiffLine {
             DiffLine::Gap => "  …".to_owned(),
         }
     }
+}
+
+/// Indented JSON with all fields of a type, for a user to fill in.
+pub fn example_of(data_type: &DataType, bytes_max: usize) -> String {
+    readable_schema(SchemaType::Json.name(), &placeholder(data_type), bytes_max)
+}
+
+fn placeholder(data_type: &DataType) -> String {
+    let member = |field: &DataField| {
+        let data_type = match (&field.union, &field.data_type) {
+            (UnionRole::Union, DataType::Struct(branches)) => {
+                branches.first().map_or(&DataType::Json, |it| &it.data_type)
+            }
+            (_, data_type) => data_type,
+        };
+        format!("{}:{}", Value::from(&*field.name), placeholder(data_type))
+    };
+    match data_type {
+        DataType::Struct(fields) if *data_type != DataType::empty_struct() => {
+            return format!(
+                "{{{}}}",
+                Vec::from_iter(fields.iter().map(member)).join(",")
+            );
+        }
+        DataType::List(item) => return format!("[{}]", placeholder(item)),
+        DataType::Struct(_) | DataType::Map(..) => "{}",
+        DataType::Boolean => "false",
+        DataType::Int | DataType::Long | DataType::Decimal { .. } => "0",
+        DataType::Float | DataType::Double => "0.0",
+        DataType::Date => r#""1970-01-01""#,
+        DataType::Time => r#""00:00:00""#,
+        DataType::Timestamp { is_utc: true } => r#""1970-01-01T00:00:00Z""#,
+        DataType::Timestamp { is_utc: false } => r#""1970-01-01T00:00:00""#,
+        DataType::String | DataType::Binary => r#""""#,
+        DataType::Json => "null",
+    }
+    .to_owned()
 }

@@ -209,7 +209,7 @@ impl DataField {
 }
 
 impl DataValue<'_> {
-    pub(crate) fn empty_struct() -> DataValue<'static> {
+    pub fn empty_struct() -> DataValue<'static> {
         DataValue::Struct(vec![DataValue::Boolean(true)])
     }
 
@@ -228,7 +228,7 @@ impl Budget {
 
 impl DataType {
     /// The type of a record or a message without fields. It is a struct, so that a later version can add some.
-    pub(crate) fn empty_struct() -> DataType {
+    pub fn empty_struct() -> DataType {
         DataType::Struct(vec![DataField::new(EMPTY_FIELD, DataType::Boolean)])
     }
 

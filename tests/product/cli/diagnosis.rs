@@ -8,6 +8,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, S
 use serde_json::Value;
 
 use crate::product::common::authorized_broker::AuthorizedBroker;
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::run::{json_lines, ottla_at, ottla_line};
 
 pub(crate) fn add(suite: &mut Suite) {
@@ -71,11 +72,13 @@ fn verdicts(shared: &BrokerProcess) {
         .expect_text("degraded: 2 of 3 brokers in service")
         .expect_text("in 3 partitions: orders-0, orders-1, orders-2")
         .expect_text("ottla cluster decommission 3");
+    expect_console_to_agree(&cluster.brokers()[0]);
     cluster.brokers()[1].kill();
     let report = wait_for("the quorum is lost", &|names| {
         names.iter().any(|it| it == "metadata-no-leader")
     });
     assert_eq!(report["verdict"], "critical");
+    expect_console_to_agree(&cluster.brokers()[0]);
     for broker in &mut cluster.brokers()[1..] {
         broker.spawn().expect("it starts");
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod authorized_broker;
 mod function_broker;
+pub(crate) mod health;
 pub(crate) mod job_broker;
 pub(crate) mod link_site;
 pub(crate) mod records;

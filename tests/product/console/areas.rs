@@ -2,12 +2,21 @@
 
 use std::time::Duration;
 
+use ottla_tests::broker::ottla_program;
 use ottla_tests::dead_letters::FailingQueue;
 use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::transactional::TestTransactionalProducer;
-use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, client, idle_member};
+use ottla_tests::{
+    BrokerProcess, BrokerSettings, ClusterProcesses, Tool, client, folders, idle_member,
+};
 
-use crate::product::console::fixtures::{browse, ottla, secured, start};
+use crate::product::common::tiered_topic::{
+    DirectoryStore, TIERED, TestTopic, eventually, local_bytes,
+};
+use crate::product::console::fixtures::{
+    SCRIPT_MAX, browse, browse_with, node, ottla, secured, start,
+};
+use crate::product::security::authority::Authority;
 
 pub(crate) fn pages() {
     // The members send no heartbeats.
@@ -96,7 +105,20 @@ pub(crate) fn dead_letters() {
 pub(crate) fn jobs() {
     let lake = tempfile::tempdir().unwrap();
     let url = format!("file://{}", lake.path().display());
-    browse("jobs", &[&start(secured().with("ottla.capture.url", &url))]);
+    let (authority, trusted) = (Authority::new("trusted"), lake.path().join("ca.pem"));
+    std::fs::write(&trusted, authority.certificate()).unwrap();
+    let port = ottla_tests::ports::free_port();
+    let settings = secured()
+        .with("ottla.capture.url", &url)
+        .with(
+            "ottla.push.allowed.urls",
+            &format!("https://localhost:{port}/"),
+        )
+        .with("ottla.push.ssl.ca.location", &trusted.display().to_string());
+    let [good, unknown] =
+        [authority, Authority::new("unknown")].map(|it| it.issue("hook", 1, 2099));
+    let extra = serde_json::json!({"port": port, "good": good, "unknown": unknown});
+    browse_with("jobs", &[&start(settings)], &extra.to_string());
 }
 
 pub(crate) fn charts() {
@@ -133,6 +155,37 @@ pub(crate) fn three_brokers() {
     );
     brokers[2].kill();
     browse("broker_down", &[&brokers[0]]);
+}
+
+/// Broker 3 leads the topic, of which the first 1,000 records are only in the object store. The script kills it.
+pub(crate) fn failover() {
+    let store = DirectoryStore::new();
+    let mut cluster = ClusterProcesses::start(3, store.settings()).expect("the cluster starts");
+    let brokers = cluster.brokers();
+    let options = format!("--replica-assignment 3:2:1 {TIERED}");
+    let topic = TestTopic::create(&brokers[0].bootstrap(), "old", &options);
+    topic.produce(0..1_050);
+    eventually("the disks are freed", || {
+        brokers.iter().all(|it| local_bytes(it, "old") < 100_000)
+    });
+    let leader = brokers[2].process_id().to_string();
+    browse_with("failover", &[&brokers[0]], &leader);
+}
+
+/// `behind_proxy.sh` starts the broker.
+pub(crate) fn behind_proxy() {
+    let (folder, node) = (tempfile::tempdir().unwrap(), node("behind_proxy"));
+    let key = Authority::new("proxy").issue("proxy", 1, 2099);
+    std::fs::write(folder.path().join("key.pem"), key).unwrap();
+    let unshare = Tool::program("unshare")
+        .args(["--net", "--pid", "--kill-child", "--mount-proc", "bash"])
+        .arg(folders::workspace().join("tests/product/console/behind_proxy.sh"))
+        .arg(folder.path())
+        .arg(ottla_program().expect("the program can be built"))
+        .args(node.get_args());
+    let settings = node.get_envs().filter_map(|it| it.0.to_str().zip(it.1));
+    let unshare = settings.fold(unshare, |tool, (name, value)| tool.env(name, value));
+    unshare.within(SCRIPT_MAX).succeed();
 }
 
 /// The script is the identity provider. `cargo xtask ecosystem keycloak` uses a real one.

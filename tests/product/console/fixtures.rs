@@ -1,5 +1,6 @@
 //! Starts brokers, and runs the scripts of the browser.
 
+use std::process::Command;
 use std::time::Duration;
 
 use ottla_tests::broker::ottla_program;
@@ -7,7 +8,7 @@ use ottla_tests::metrics_page::http_address;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, compat};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
-const SCRIPT_MAX: Duration = Duration::from_secs(600);
+pub(crate) const SCRIPT_MAX: Duration = Duration::from_secs(600);
 
 /// With ACLs and the user admin, whose password is secret. Anonymous clients may do everything, so that commands need no
 /// password, and so that it shows that the console lets them only read.
@@ -38,11 +39,21 @@ pub(crate) fn ottla(broker: &BrokerProcess, line: &str) -> Tool {
         .args(["-b", &broker.bootstrap()])
 }
 
+pub(crate) fn node(script: &str) -> Command {
+    let script = format!("tests/product/console/browser/{script}.js");
+    compat::node_script(&script).expect("it was looked for")
+}
+
 /// Runs `browser/SCRIPT.js`.
 pub(crate) fn browse(script: &str, brokers: &[&BrokerProcess]) {
-    let node = compat::node_script(&format!("tests/product/console/browser/{script}.js"));
+    browse_with(script, brokers, "");
+}
+
+/// The script finds `extra` in `process.env.OTTLA_EXTRA`.
+pub(crate) fn browse_with(script: &str, brokers: &[&BrokerProcess], extra: &str) {
     let urls: Vec<String> = brokers.iter().map(|it| url(it)).collect();
-    let output = Tool::from(node.expect("it was looked for"))
+    let output = Tool::from(node(script))
+        .env("OTTLA_EXTRA", extra)
         .arg(ottla_program().expect("the program can be built"))
         .arg(brokers[0].bootstrap())
         .args(urls)

@@ -15,6 +15,13 @@ const BROWSER: [Requirement; 3] = [
     Requirement::Program("chromium-headless-shell"),
     Requirement::Program("curl"),
 ];
+const BEHIND_PROXY: [Requirement; 5] = [
+    BROWSER[0],
+    BROWSER[1],
+    Requirement::Root,
+    Requirement::Program("ip"),
+    Requirement::Program("nginx"),
+];
 /// A browser and brokers for each are much for a small machine.
 const AT_ONCE_MAX: usize = 2;
 
@@ -32,6 +39,7 @@ const IN_A_BROWSER: &[(&str, fn())] = &[
     ("users_see_and_do_only_what_acls_allow", areas::rights),
     ("other_sites_can_neither_write_nor_read", areas::other_sites),
     ("any_broker_serves_a_session_and_tells_which_are_down", areas::three_brokers),
+    ("tiered_records_are_found_followed_and_exported_when_the_leader_dies", areas::failover),
     ("a_cluster_without_users_needs_no_sign_in_on_its_machine", areas::no_users),
     ("single_sign_on_accepts_only_the_answer_to_its_own_request", areas::single_sign_on),
 ];
@@ -48,6 +56,8 @@ pub(crate) fn suite() -> Suite {
     for &(name, body) in IN_A_BROWSER {
         suite.standalone_needing(&BROWSER, name, body);
     }
+    let name = "it_works_behind_nginx_and_from_another_network";
+    suite.standalone_needing(&BEHIND_PROXY, name, areas::behind_proxy);
     for &(name, body) in WITHOUT_A_BROWSER {
         suite.standalone_needing(&BROWSER[2..], name, body);
     }

@@ -10,6 +10,7 @@ use ottla_tests::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, json_lines, ottla_at, partitions_of, produce_numbers,
     wait_for_in_sync,
@@ -200,6 +201,7 @@ fn slow_leader() {
             .to_string()
             .contains("1a of broker 1")
     );
+    expect_console_to_agree(&cluster.brokers()[1]);
     assert_eq!(disks.gauge(&cluster.brokers()[0], "slow", "1a"), 1.0);
     expect_numbers(&at, "two", 0..count);
 }
@@ -234,6 +236,7 @@ fn stalled_leader(call: &str) {
     // A write may block the only thread that could respond.
     if call == "sync" {
         assert_eq!(finding(&at, "disk-stalled")["affected"], json!(["alone-0"]));
+        expect_console_to_agree(stalled);
     }
 
     disks.heal();
@@ -311,6 +314,7 @@ fn failed_directory() {
         // This advice depends on the error code in DescribeLogDirs.
         let advice = finding(&at, "offline-replicas")["next_step"].to_string();
         assert!(advice.contains("failed log directory"), "{advice}");
+        expect_console_to_agree(broker);
         assert_eq!(disks.gauge(broker, "offline", "1b"), 1.0);
         assert!(readiness(broker).ends_with("ok\n"));
         assert!(!path("1a/alone-0").exists() && !path("1a/shared-0").exists());

@@ -9,6 +9,7 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerSettings, ClusterProcesses, Suite, standalone_cases};
 use tempfile::TempDir;
 
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::job_broker::JobBroker;
 use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error};
 use crate::product::common::volumes::on_volumes;
@@ -85,6 +86,7 @@ impl JobBroker {
     fn expect_health(&self, text: &str, job: &str) {
         let report = self.tool("cluster health").fail();
         report.expect_text(text).expect_text(job);
+        expect_console_to_agree(&self.0);
     }
 }
 

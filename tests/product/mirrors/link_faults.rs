@@ -9,6 +9,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, Requirement, Suite};
 use serde_json::Value;
 
 use crate::product::common::authorized_broker::AuthorizedBroker;
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::link_site::{Site, settings, start, start_kind};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{expect_numbers, expect_usage_error, produce_numbers};
@@ -100,10 +101,12 @@ fn absent_source() {
     new.run("cluster health");
     pause(&new);
     new.wait_for("cluster health --json", "link-paused");
+    expect_console_to_agree(&broker);
     new.run("link resume dr");
     source.kill();
     new.wait_for("link describe dr", "t-0: cannot read from the source");
     new.wait_for("cluster health --json", "link-overdue");
+    expect_console_to_agree(&broker);
     assert_eq!(new.link()["lag"], Value::Null);
     assert!(metric(&broker, r#"ottla_link_lag_records{link="dr"}"#).is_err());
     new.expect_error(

@@ -7,6 +7,7 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool};
 
 use crate::faults::crash::background::BackgroundLoad;
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, expect_usage_error, json_lines, offline, ottla_at,
     produce_numbers, wait_for_in_sync,
@@ -151,6 +152,7 @@ fn drill(_: &BrokerProcess) {
         copies.brokers().iter_mut().for_each(BrokerProcess::kill);
     }
     wait_for_finding(&at, "copy-rejected");
+    expect_console_to_agree(&cluster.brokers()[0]);
     for broker in cluster.brokers() {
         let log = broker.log_since_start();
         let lines = log.matches("Rejected a connection from another").count();
@@ -280,6 +282,7 @@ fn no_seeds(_: &BrokerProcess) {
     wait_until_healthy(&at);
     expect_numbers(&broker.bootstrap(), "t", 0..100);
     wait_for_finding(&at, "no-seeds");
+    expect_console_to_agree(&cluster.brokers()[0]);
 
     // The new disk registers while the controller still counts the old one as running.
     cluster.brokers().iter_mut().for_each(BrokerProcess::kill);
@@ -444,6 +447,7 @@ fn unclean(_: &BrokerProcess) {
     produce_numbers(&at, "t", 0..10);
     wait_for_in_sync(&at, "t", 2);
     wait_for_finding(&at, "one-disk-acknowledges");
+    expect_console_to_agree(&cluster.brokers()[0]);
     let commit =
         || ottla_at(&at, "group reset-offsets g --topic t --to latest --execute").succeed();
     commit();

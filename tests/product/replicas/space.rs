@@ -17,6 +17,7 @@ use ottla_tests::{
 };
 use serde_json::Value;
 
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, json_lines, ottla_at, partitions_of, produce_numbers,
 };
@@ -357,6 +358,7 @@ fn two_full_brokers() {
             .count()
             == 2
     });
+    expect_console_to_agree(&cluster.brokers()[2]);
     cluster.add_broker().expect("a fourth broker joins");
     let joined = Instant::now();
     for partition in 0..12 {

@@ -1,7 +1,7 @@
 //! Other people's clients on listeners with encryption and authentication.
 
 mod acls;
-mod authority;
+pub(crate) mod authority;
 mod authorization_server;
 mod certificates;
 mod chart;

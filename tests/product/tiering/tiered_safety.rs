@@ -11,6 +11,7 @@ use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, standalone_cases};
 
+use crate::product::common::health::expect_console_to_agree;
 use crate::product::common::run::{json_lines, offline, ottla_line};
 use crate::product::common::tiered_topic::{
     DirectoryStore, TIERED, TestTopic, eventually, files_in, local_bytes,
@@ -41,6 +42,7 @@ pub(crate) fn wait_for_finding(broker: &BrokerProcess, check: &str, text: &str) 
         let mut findings = report[0]["findings"].as_array().into_iter().flatten();
         findings.any(|finding| finding["check"] == check && finding.to_string().contains(text))
     });
+    expect_console_to_agree(broker);
 }
 
 /// Waits until the broker has made whole rounds of checkpoints.

@@ -11,6 +11,7 @@ use ottla_network::metrics::{MetricsPage, SeriesFilter};
 use ottla_network::server::ClientPeer;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus, parent_of};
+use ottla_protocol::principals::check_principal_type;
 
 use super::usage::{CONSUME, PRODUCE};
 use crate::authorizer::{AclResource, Operation};
@@ -122,9 +123,9 @@ impl BrokerContext {
         let defaults = self.dynamic_config.topic_defaults();
         let (mut policies, mut warnings) = (TopicPolicies::new(image, &defaults), Vec::new());
         for tenant in tenants {
-            warnings.extend(tenant.miswritten_principals().map(|(written, meant)| {
-                format!("{tenant} names the principal {written}, which matches no client, because letter case matters: write {meant}")
-            }));
+            let principals = tenant.admins.iter().chain(&tenant.members);
+            let problems = principals.filter_map(|it| check_principal_type(it).err());
+            warnings.extend(problems.map(|it| format!("in {tenant}, {it}")));
             warnings.extend(policies.broken_by_defaults(tenant));
         }
         warnings

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use ottla_broker_state::limits::DISK_RESERVE_BYTES;
 use ottla_platform::disk::Disk;
 use ottla_platform::sim::SimDisk;
+use ottla_protocol::extensions::disk_report::DISK_RESERVE_BYTES;
 use tokio::time::timeout;
 
 use super::controlled_shutdown::LEADERSHIP_TRANSFER_TIMEOUT;

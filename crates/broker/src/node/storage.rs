@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ottla_broker_state::limits::{DISK_RESERVE_BYTES, MAPPED_FILES_MAX, PEER_FRAME_BYTES_MAX};
+use ottla_broker_state::limits::{MAPPED_FILES_MAX, PEER_FRAME_BYTES_MAX};
 use ottla_broker_state::metadata_runner::{
     ControllerService, DiscoveryOptions, METADATA_GROUP_ID, METADATA_TOPIC, METADATA_TOPIC_ID,
     PeerDiscovery,
@@ -21,6 +21,7 @@ use ottla_platform::net::Listener;
 use ottla_platform::process::segment_files_max;
 use ottla_platform::seed::Random;
 use ottla_platform::work::{DedicatedRuntime, blocking};
+use ottla_protocol::extensions::disk_report::DISK_RESERVE_BYTES;
 use ottla_replication::cluster::{Cluster, ClusterOptions, ClusterTiming};
 use ottla_replication::transport::{BrokerAddress, BrokerIdentity};
 use ottla_replication::{Partition, RaftGroups};

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::disk_report::DISK_RESERVE_BYTES;
 
 use super::network_checks::{REPAIR_NETWORK, broken_connections};
 use crate::TopicPartition;
@@ -11,9 +12,6 @@ use crate::health::findings::CheckFinding;
 use crate::health::findings::FindingSeverity::{Critical, Note, Warning};
 use crate::health::{ClusterSurvey, Unanswered};
 use crate::text::quantities::{counted, format_bytes};
-
-/// With less, Ottla accepts no records.
-pub const FULL_BYTES: u64 = 64 << 20;
 
 pub fn summary(survey: &ClusterSurvey) -> String {
     let brokers = survey.cluster.brokers.len();
@@ -331,13 +329,13 @@ fn cordoned(subject: &str, node: NodeId) -> CheckFinding {
 pub fn free_space(subject: &str, free: u64, total: u64) -> Option<CheckFinding> {
     let percent = free as f64 / total.max(1) as f64 * 100.0;
     let severity = match percent {
-        _ if free < FULL_BYTES => Critical,
-        _ if free < 2 * FULL_BYTES => Warning,
+        _ if free < DISK_RESERVE_BYTES => Critical,
+        _ if free < 2 * DISK_RESERVE_BYTES => Warning,
         ..5.0 => Warning,
         ..20.0 => Note,
         _ => return None,
     };
-    let effect = match free / FULL_BYTES {
+    let effect = match free / DISK_RESERVE_BYTES {
         0 => ", so it is full and is rejecting writes",
         1 => ", and will reject writes below 64 MiB",
         _ => "",

@@ -2,7 +2,6 @@
 
 pub mod durations;
 pub mod escape;
-pub mod principals;
 pub mod quantities;
 pub mod tenant_limits;
 pub mod timestamps;

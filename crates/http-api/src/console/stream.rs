@@ -187,5 +187,9 @@ where
     let rest = futures::stream::poll_fn(move |context| pieces.poll_recv(context));
     let all = futures::StreamExt::chain(futures::stream::iter([head]), rest);
     let all = futures::StreamExt::map(all, Ok::<_, Infallible>);
-    Ok(response("text/html; charset=utf-8", Body::from_stream(all)))
+    let mut response = response("text/html; charset=utf-8", Body::from_stream(all));
+    // Otherwise nginx holds back the progress, and the button that stops the work.
+    let no = HeaderValue::from_static("no");
+    response.headers_mut().insert("x-accel-buffering", no);
+    Ok(response)
 }

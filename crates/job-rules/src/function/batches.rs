@@ -30,6 +30,9 @@ pub struct FunctionRoutes {
     pub input: String,
     /// Its ID as text.
     pub input_id: String,
+    /// When the function has read its position. Letters are written exactly once, so a second one about a record comes from a
+    /// replay. This time keeps it from counting as a repetition of the first, which may have been discarded.
+    pub opened_ms: i64,
     pub partition: usize,
     /// In the order of the function's definition.
     pub targets: Vec<OutputTopic>,
@@ -102,7 +105,7 @@ impl FunctionOutput {
             delivery_count: 1,
             cause: FailureKind::Rejected,
             reason,
-            source: &format!("{}:0", routes.input_id),
+            source: &format!("{}:{}", routes.input_id, routes.opened_ms),
         };
         let mut copy = original.clone();
         note_timestamp(&mut copy, &routes.input);
@@ -189,6 +192,7 @@ mod tests {
             source: "in".to_owned(),
             input: "in".to_owned(),
             input_id: "id".to_owned(),
+            opened_ms: 0,
             partition: 59,
             targets: vec![topic(60), topic(40)],
             guarded: None,

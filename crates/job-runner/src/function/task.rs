@@ -52,6 +52,7 @@ struct FunctionSession {
     /// It is `None` if the function has never committed a position.
     saved: Option<Offset>,
     saved_at: Instant,
+    opened_ms: i64,
     ancestors: AncestorWait,
 }
 
@@ -178,6 +179,7 @@ async fn advance(
                 next,
                 saved: committed.map(|_| next),
                 saved_at: Instant::now(),
+                opened_ms: job.runner.broker.clock.now_ms(),
                 ancestors: AncestorWait::default(),
             }
         }
@@ -312,6 +314,7 @@ fn plan(
         source: source.to_owned(),
         input: job.name.topic.to_string(),
         input_id: job.topic_id.to_string(),
+        opened_ms: session.opened_ms,
         partition: job.name.partition as usize,
         targets: work
             .function

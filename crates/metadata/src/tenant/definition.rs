@@ -119,20 +119,6 @@ impl Tenant {
                 permission: Permission::Allow,
             })
     }
-
-    /// The admins and members whose type differs from a usual one only in letter case, so that they match no client.
-    pub fn miswritten_principals(&self) -> impl Iterator<Item = (&str, String)> {
-        self.admins
-            .iter()
-            .chain(&self.members)
-            .filter_map(|principal| {
-                let (kind, name) = principal.split_once(':')?;
-                let meant = ["User", "Group"]
-                    .into_iter()
-                    .find(|it| *it != kind && it.eq_ignore_ascii_case(kind))?;
-                Some((&**principal, format!("{meant}:{name}")))
-            })
-    }
 }
 
 /// For example `tenant acme` or `namespace acme.prod`.

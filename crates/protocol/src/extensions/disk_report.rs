@@ -5,6 +5,8 @@
 use serde::{Deserialize, Serialize};
 
 pub const DISK_REPORT_TAG: i32 = 10_001;
+/// Free disk space below which produce requests are rejected, so that retention and deletion still work.
+pub const DISK_RESERVE_BYTES: u64 = 64 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "condition", rename_all = "lowercase")]

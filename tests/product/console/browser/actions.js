@@ -221,6 +221,22 @@ scenario("the review of a setting shows the old value and warns of a loss", asyn
   assert.match(await visitor.text("main"), /-1 \(no limit\) -> 1[^]*delete existing records of shrinking/);
 });
 
+scenario("a review says when a change would do nothing, or could not be undone", async (visitor) => {
+  visitor.allow(400);
+  await visitor.signIn();
+  await register("twice");
+  await register("twice", ["added"]);
+  await visitor.open("/ui/register-schema");
+  await visitor.fill("Subject", "twice");
+  await visitor.fill("Schema", (await registry("GET", "/subjects/twice/versions/1")).schema);
+  await visitor.press("Register");
+  assert.match(await visitor.text(), /already[^]*version 1|version 1[^]*already/i);
+  ottla("config", "alter", "broker", "--default", "--set", "log.retention.bytes=8000000");
+  assert.equal(await visitor.open("/ui/actions/change-setting/1?kind=broker&setting=log.retention.bytes&unset=on&review=on"), 400);
+  await visitor.open("/ui/actions/remove-acl?principal=User:admin&permission=ALLOW&operation=ALL&type=CLUSTER&pattern=LITERAL&resource=kafka-cluster");
+  assert.match(await visitor.text(), /last ACL that allows anyone to manage/);
+});
+
 scenario("a mistake leads back to the form, with what was entered", async (visitor) => {
   visitor.allow(400);
   await visitor.signIn();

@@ -57,6 +57,18 @@ scenario("a user sees only the charts that ACLs allow", async (visitor) => {
   }
 });
 
+scenario("the chart of a group leaves out a topic that the user cannot see", async (visitor) => {
+  ottla("produce", "hidden", { input: "order\n".repeat(50) });
+  ottla("produce", "shown", { input: "order\n".repeat(7) });
+  ottla("group", "reset-offsets", "both", "--topic", "hidden", "--topic", "shown", "--to", "earliest", "--execute");
+  ottla("acl", "create", "--allow", "User:ann", "--topic", "shown", "--group", "both", "--operation", "describe");
+  for (const [user, lag] of [["admin", "57"], ["ann", "7"]]) {
+    await visitor.signIn(user);
+    await visitor.open("/ui/groups/both/charts");
+    await visitor.sees(async () => assert.deepEqual(await highest(visitor, "Lag in records"), [lag]));
+  }
+});
+
 run(() => {
   ottla("topic", "create", "orders", "--replica-assignment", "1:2:3,2:3:1,3:1:2");
   for (const partition of ["0", "1", "2"]) ottla("produce", "orders", "-p", partition, { input: "first\n" });

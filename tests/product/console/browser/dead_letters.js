@@ -51,32 +51,54 @@ for (const group of ["by-mouse", "by-keyboard"]) {
   });
 }
 
-scenario("a button changes only the letters that its preview has shown", async (visitor) => {
-  const headers = (offset) => Object.entries({ group: "late", topic: "untouched", partition: 0, offset }).map(([name, it]) => `--header=__dlq.errors.${name}=${it}`);
-  const fail = (offset) => ottla("produce", "dlq.late", ...headers(offset), "--value", "x");
-  const discard = async () => {
-    await visitor.fill("Type the name of the group to confirm", "late");
-    await visitor.press("Discard");
-  };
-  ottla("topic", "create", "dlq.late", "--config", "errors.deadletterqueue.group.enable=true");
-  ottla("config", "alter", "group", "late", "--set", "errors.deadletterqueue.topic.name=dlq.late");
-  [0, 1, 2, 3].forEach(fail);
+// Returns a function that adds a letter of the group.
+function failing(group) {
+  const headers = (offset) => Object.entries({ group, topic: "untouched", partition: 0, offset }).map(([name, it]) => `--header=__dlq.errors.${name}=${it}`);
+  ottla("topic", "create", `dlq.${group}`, "--config", "errors.deadletterqueue.group.enable=true");
+  ottla("config", "alter", "group", group, "--set", `errors.deadletterqueue.topic.name=dlq.${group}`);
+  return (offset) => ottla("produce", `dlq.${group}`, ...headers(offset), "--value", "x");
+}
+
+async function discardOf(visitor, group) {
+  await visitor.fill("Type the name of the group to confirm", group);
+  await visitor.press("Discard");
+}
+
+scenario("a letter that arrives after the preview is not discarded", async (visitor) => {
+  const fail = failing("arriving");
+  fail(0);
   await visitor.signIn();
-  await visitor.open("/ui/dead-letters/late/discard");
-  await visitor.fill("Limit", "2");
-  await discard();
-  assert.match(await visitor.text(), /preview was out of date[^]*2 dead letters to discard/);
+  await visitor.open("/ui/dead-letters/arriving/discard");
+  fail(1);
+  await discardOf(visitor, "arriving");
+  assert.deepEqual(states("arriving"), ["discarded", "open"]);
+});
+
+scenario("a limit that is typed after the preview is not ignored", async (visitor) => {
+  [0, 1].forEach(failing("typed"));
+  await visitor.signIn();
+  await visitor.open("/ui/dead-letters/typed/discard");
+  await visitor.fill("Limit", "1");
+  await discardOf(visitor, "typed");
+  assert.deepEqual(states("typed"), ["open", "open"]);
+  assert.match(await visitor.text(), /preview was out of date[^]*1 dead letter to discard/);
+});
+
+scenario("a button changes only the letters that its preview has shown", async (visitor) => {
+  const discard = () => discardOf(visitor, "late");
+  [0, 1, 2, 3].forEach(failing("late"));
+  await visitor.signIn();
+  await visitor.open("/ui/dead-letters/late/discard?limit=2");
   ottla("group", "dead-letters", "discard", "late", "--limit", "1", "--execute");
   await discard();
   assert.match(await visitor.text(), /preview was out of date[^]*2 dead letters to discard/);
   await visitor.open("/ui/dead-letters/late/discard");
-  fail(4);
   await discard();
-  assert.deepEqual(states("late"), [...Array(4).fill("discarded"), "open"]);
+  assert.deepEqual(states("late"), Array(4).fill("discarded"));
   await visitor.page.reload();
   assert.match(await visitor.text(), /already been used/);
   await visitor.open("/ui/dead-letters?q=late");
-  await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["late", "1", "dlq.late"]]));
+  await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["late", "0", "dlq.late"]]));
   await visitor.open("/ui/");
   await visitor.sees(async () => assert.match(await visitor.text(".panels"), /untouched\s+120/));
 });

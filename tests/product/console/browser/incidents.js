@@ -2,7 +2,7 @@
 
 const { readFileSync } = require("node:fs");
 const { crc32 } = require("node:zlib");
-const { assert, eventually, jsonLines, ottla, run, scenario, shell, urls } = require("./lab.js");
+const { assert, eventually, jsonLines, ottla, registry, run, scenario, shell, urls } = require("./lab.js");
 
 const lines = (count, prefix = "") => Array.from({ length: count }, (_, at) => `${prefix}${at}\n`).join("");
 const records = (visitor) => visitor.page.locator(".stream .record");
@@ -14,10 +14,10 @@ scenario("a laptop shows twelve records, and an export from the second page has 
   await visitor.page.setViewportSize({ width: 1366, height: 768 });
   await search(visitor, "paged", { q: "match" });
   const twelfth = await records(visitor).nth(11).boundingBox();
-  assert.ok(twelfth.y + twelfth.height <= 768, `it ends at ${twelfth.y + twelfth.height}`);
   await visitor.follow("Older");
   const [download] = await Promise.all([visitor.page.waitForEvent("download"), visitor.link("Export JSON").click()]);
   assert.equal(jsonLines(readFileSync(await download.path(), "utf8")).length, 146);
+  assert.ok(twelfth.y + twelfth.height <= 768, `it ends at ${twelfth.y + twelfth.height}`);
 });
 
 scenario("following fetches a burst, counts what it leaves out, and notices a new topic", async (visitor) => {
@@ -57,7 +57,7 @@ scenario("a reset covers all partitions of the group's topics, with the offsets 
   ottla("produce", "spread", "-p", "3", { input: lines(5) });
   for (const group of ["by-hand", "by-command"]) ottla("group", "reset-offsets", group, "--topic", "spread:0", "--to", "0", "--execute");
   await visitor.signIn();
-  await visitor.open("/ui/actions/reset-offsets/by-hand?to=Latest&review=on");
+  await visitor.open("/ui/actions/reset-offsets/by-hand?to=latest&review=on");
   shell((await visitor.command()).replace("by-hand", "by-command"));
   ottla("produce", "spread", "-p", "3", { input: lines(2) });
   await visitor.fill(/to confirm/, "by-hand");
@@ -136,6 +136,50 @@ scenario("an aborted record is found only on request, and is marked", async (vis
 scenario("a group that has never committed is listed with its backlog", async (visitor) => {
   await visitor.open("/ui/topics/backlog/groups");
   await visitor.sees(async () => assert.deepEqual((await visitor.rows())[0].slice(0, 2), ["fresh", "up to 30"]));
+});
+
+scenario("the row of a partition names its member", async (visitor) => {
+  await visitor.open("/ui/groups/fresh");
+  await visitor.sees(async () => assert.equal((await visitor.rows())[0][0], "backlog"));
+  assert.match((await visitor.rows())[0].join("|"), /by-hand \/127\.0\.0\.1 \S{20,}/);
+});
+
+scenario("the topic of offsets gets neither partitions nor another policy", async (visitor) => {
+  visitor.allow(400);
+  await visitor.signIn();
+  for (const action of ["add-partitions/__consumer_offsets?partitions=60", "change-setting/__consumer_offsets?kind=topic&setting=cleanup.policy&value=delete"]) {
+    assert.equal(await visitor.open(`/ui/actions/${action}&review=on`), 400, await visitor.text());
+  }
+  assert.throws(() => ottla("topic", "alter", "__consumer_offsets", "-p", "60"));
+});
+
+scenario("the default policy for a compacted topic shows what it deletes", async (visitor) => {
+  ottla("topic", "create", "table", "--config", "cleanup.policy=compact");
+  ottla("produce", "table", "--input", "records", { input: JSON.stringify({ key: "k", value: "v", timestamp: Date.now() - 30 * 86_400_000 }) });
+  await visitor.signIn();
+  await visitor.open("/ui/actions/change-setting/table?kind=topic&setting=cleanup.policy&unset=on&review=on");
+  assert.match(await visitor.text(), /compact -> delete[^]*delete existing records of table/);
+});
+
+scenario("the form of a record has an example of the schema, and its Protobuf messages", async (visitor) => {
+  const at = { type: "long", logicalType: "timestamp-millis" };
+  const fields = Object.entries({ id: "long", at, note: ["null", "string"], either: ["int", "string"], tags: { type: "array", items: "string" } });
+  ottla("topic", "create", "avro", "protobuf");
+  await registry("POST", "/subjects/avro-value/versions", { schema: JSON.stringify({ type: "record", name: "A", fields: fields.map(([name, type]) => ({ name, type })) }) });
+  await registry("POST", "/subjects/protobuf-value/versions", { schemaType: "PROTOBUF", schema: 'syntax = "proto3"; message A { int32 id = 1; } message B { string text = 1; }' });
+  await visitor.signIn();
+  await visitor.open("/ui/topics/avro/produce");
+  assert.deepEqual(Object.keys(JSON.parse(await visitor.field("Value").inputValue())), fields.map((it) => it[0]));
+  await visitor.press("Produce");
+  await visitor.page.locator(".record[open]").waitFor();
+  await visitor.open("/ui/topics/protobuf/produce");
+  await visitor.choose("Message", "B");
+  await visitor.fill("Value", '{"text": "second"}');
+  await visitor.press("Preview");
+  shell(`${await visitor.command()} --registry ${urls[0]}`);
+  await visitor.press("Produce");
+  const stored = jsonLines(ottla("consume", "protobuf", "--last", "9", "--json", "--decode", "--registry", urls[0]));
+  assert.deepEqual(stored.map((it) => it.value), Array(2).fill({ text: "second" }));
 });
 
 scenario("the topics of a tenant are those that it owns, and its state binds its namespaces", async (visitor) => {

@@ -1,6 +1,7 @@
 // Jobs: their states, why they wait, and pausing them.
 
-const { assert, jsonLines, ottla, run, scenario, shell } = require("./lab.js");
+const https = require("node:https");
+const { assert, eventually, jsonLines, ottla, run, scenario, shell } = require("./lab.js");
 
 const job = () => jsonLines(ottla("job", "describe", "forward.later", "--json"))[0];
 
@@ -77,6 +78,61 @@ scenario("a program keeps its lines when it is edited, and a job keeps its group
   assert.match(await visitor.text(), /job mask writes to masked/);
   await visitor.sees(async () => assert.equal(await visitor.open("/ui/actions/delete-group/ottla.job.mask"), 400));
   assert.throws(() => ottla("group", "delete", "ottla.job.mask", "--yes"), /ottla job delete mask/);
+});
+
+scenario("a program keeps its lines in the settings of its group", async (visitor) => {
+  ottla("topic", "create", "cards", "hidden");
+  ottla("function", "create", "hide", "--topic", "cards", "--to", "hidden", "--jq", "select(.value.total > 100) # big ones\n| del(.value.card)");
+  const program = Object.entries(jsonLines(ottla("job", "describe", "hide", "--json"))[0].configs).find((it) => it[1].includes("# big"))[0];
+  await visitor.signIn();
+  await visitor.open(`/ui/groups/ottla.job.hide/settings?q=${program}`);
+  await visitor.sees(async () => assert.equal(await visitor.link(`Change ${program}`).count(), 1));
+  await visitor.follow(`Change ${program}`);
+  await visitor.fill("Value", (await visitor.field("Value").inputValue()).replace("100", "5"));
+  await visitor.press("Review");
+  await visitor.press("Change setting");
+  await eventually(() => {
+    ottla("produce", "cards", "--value", '{"total":50,"card":"4111"}');
+    assert.notEqual(ottla("consume", "hidden", "-f", "earliest", "-e"), "");
+  });
+  assert.equal(ottla("consume", "hidden", "--from", "earliest", "--count", "1"), '{"total":50}\n');
+});
+
+scenario("a replay has dead letters of its own, although the first ones were discarded", async (visitor) => {
+  ottla("topic", "create", "replayed", "results");
+  ottla("function", "create", "strict", "--topic", "replayed", "--to", "results", "--dead-letters", "dlq.strict", "--jq", 'error("wrong")');
+  ottla("produce", "replayed", { input: "1\n2\n" });
+  const hasOpen = (count) => visitor.sees(async () => assert.equal((await visitor.facts())["Open dead letters"], count));
+  await visitor.open("/ui/jobs/strict");
+  await hasOpen("2");
+  ottla("group", "dead-letters", "discard", "ottla.job.strict", "--execute");
+  await hasOpen("0");
+  ottla("job", "pause", "strict");
+  await eventually(() => ottla("group", "reset-offsets", "ottla.job.strict", "--topic", "replayed", "--to", "earliest", "--execute"));
+  ottla("job", "resume", "strict");
+  await hasOpen("2");
+});
+
+scenario("a webhook over HTTPS shows an unknown certificate, and then the records that it rejects", async (visitor) => {
+  const { port, good, unknown } = JSON.parse(process.env.OTTLA_EXTRA);
+  const received = [];
+  const server = https.createServer({ key: unknown, cert: unknown }, async (request, response) => {
+    received.push(Buffer.concat(await request.toArray()).toString());
+    response.writeHead(received.at(-1) === "bad" ? 422 : 204).end();
+  });
+  server.listen(port, "127.0.0.1").unref();
+  ottla("topic", "create", "hooked");
+  ottla("push", "create", "hook", "--topic", "hooked", "--url", `https://localhost:${port}/in`, "--dead-letters", "dlq.hook", "--from", "earliest");
+  ottla("produce", "hooked", { input: "good\nbad\n" });
+  await visitor.open("/ui/jobs/hook");
+  await visitor.sees(async () => assert.match(await visitor.text(), /certificate/));
+  assert.deepEqual(received, []);
+  server.setSecureContext({ key: good, cert: good });
+  await visitor.sees(async () => assert.match(await visitor.text(), /last error was[^]*422/));
+  assert.equal((await visitor.facts())["Open dead letters"], "1");
+  await eventually(() => assert.ok(received.includes("good")));
+  ottla("job", "delete", "hook", "--yes");
+  server.closeAllConnections();
 });
 
 scenario("a capture shows its rows and the query for its table", async (visitor) => {

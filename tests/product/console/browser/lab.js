@@ -218,7 +218,7 @@ class Visitor {
 }
 
 async function play(browser, body) {
-  const context = await browser.newContext({ viewport: DESK, timezoneId: "Asia/Tokyo" });
+  const context = await browser.newContext({ viewport: DESK, timezoneId: "Asia/Tokyo", ignoreHTTPSErrors: true });
   const visitor = new Visitor(await context.newPage());
   try {
     await body(visitor);
@@ -237,8 +237,8 @@ async function run(prepare = () => {}) {
   await prepare();
   // A page costs it less than half of what it costs Chromium with its windows.
   const executablePath = shell("command -v chromium-headless-shell").trim();
-  // The browser finds no other machine, and other.example is this one.
-  const hosts = "MAP other.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost";
+  // The browser finds no other machine, and other.example is this one. `behind_proxy.sh` has a broker at 192.0.2.1.
+  const hosts = "MAP other.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost, EXCLUDE 192.0.2.1";
   const browser = await chromium.launch({ executablePath, args: [`--host-resolver-rules=${hosts}`, "--no-proxy-server"] });
   for (const { name, body } of scenarios.filter((it) => it.name.includes(process.env.OTTLA_SCENARIO ?? ""))) {
     await play(browser, body).then(

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use clap::{ArgGroup, Args};
-use ottla_client::text::principals::check_principal_type;
 use ottla_metadata::acl::{AclEntry, AclHost, Operation, Permission, ResourceType};
+use ottla_protocol::principals::check_principal_type;
 
 use super::change::{self, CreatedAcl};
 use super::operations::{check_operation, parse_operation};

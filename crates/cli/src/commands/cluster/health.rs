@@ -9,9 +9,6 @@ use crate::findings;
 use crate::output::Output;
 use crate::survey::SurveyArgs;
 
-// The client does not depend on the broker, so it has a copy of this limit.
-const _: () = assert!(checks::FULL_BYTES == ottla_broker_state::limits::DISK_RESERVE_BYTES);
-
 /// Check the health of the whole cluster, and report any problems and how to fix them
 ///
 /// The result is healthy, degraded (one more failure would affect clients) or critical (clients are affected).

@@ -4,10 +4,10 @@ use std::net::IpAddr;
 
 use maud::{Markup, html};
 use ottla_client::admin::{AclBinding, AclBindingFilter};
-use ottla_client::text::principals::check_principal_type;
 use ottla_metadata::acl::{
     ANY_NAME, AclEntry, AclHost, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
 };
+use ottla_protocol::principals::check_principal_type;
 
 use super::preview::Preview;
 use super::steps::{ConsoleAction, at_this_broker, choice_field, text_field};

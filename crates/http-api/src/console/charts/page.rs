@@ -220,3 +220,46 @@ fn next_line(
     let ratio = |(a, b): (Option<f32>, Option<f32>)| Some(a? / b.filter(|it| *it > 0.0)?);
     points.into_iter().zip(next()).map(ratio).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use ottla_network::metrics::{MetricHistory, SAMPLE_INTERVAL_MS};
+
+    use super::*;
+
+    const DAY_MS: i64 = 86_400_000;
+
+    #[test]
+    fn a_week_keeps_a_short_peak_and_a_gap_and_forgets_what_is_older() {
+        let (mut history, end_ms) = (MetricHistory::default(), 8 * DAY_MS);
+        for now_ms in (0..=end_ms).step_by(SAMPLE_INTERVAL_MS as usize) {
+            let lag = match now_ms {
+                60_000 => 90_000,
+                _ if now_ms == 3 * DAY_MS + 60_000 => 12_000,
+                _ if now_ms / DAY_MS == 5 => continue,
+                _ => 100,
+            };
+            let page = format!("ottla_group_lag_records{{group=\"g\",topic=\"t\"}} {lag}\n");
+            history.record(&page, now_ms);
+        }
+        let drawn = |span: HistorySpan| {
+            let definition = &OF_GROUPS[0];
+            let query = HistoryQuery {
+                metrics: vec![definition.2[0].to_owned()],
+                name: Some("g".to_owned()),
+                topics: None,
+                span,
+                end_ms,
+            };
+            let line = ("1".to_owned(), history.query(&query).remove(0));
+            let span_ms = end_ms - span.points() * span.step_ms()..end_ms;
+            let lines = chart_lines(definition, vec![line], true);
+            chart(definition.0, definition.1, &span_ms, &lines).into_string()
+        };
+        let week = drawn(HistorySpan::Week);
+        assert!(week.contains(">12,000</td></tr>"), "{week}");
+        assert!(week.contains(">01-02 00:00 UTC<"), "{week}");
+        assert_eq!(week.matches("h0").count(), 2, "the line has two parts");
+        assert!(drawn(HistorySpan::Day).contains(">100</td></tr>"));
+    }
+}

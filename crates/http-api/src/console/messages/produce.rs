@@ -9,8 +9,9 @@ use ottla_broker_state::schemas::subject_of;
 use ottla_client::ProducerRecord;
 use ottla_client::text::quantities::format_bytes;
 use ottla_metadata::registry::{SubjectName, SubjectVersion};
-use ottla_record_formats::schema_text::readable_schema;
+use ottla_record_formats::schema_text::{example_of, readable_schema};
 use ottla_record_formats::{DataFormat, RecordPart};
+use ottla_schema::TypeRules;
 
 use super::query::format_in;
 use super::record::rights_of;
@@ -26,7 +27,7 @@ use crate::console::shell_command::ShellCommand;
 use crate::console::text::shown_lines;
 use crate::console::visit::PageRequest;
 use crate::console::{paths, widgets};
-use crate::record_schemas::encode_text;
+use crate::record_schemas::{encode_text, latest_schema};
 
 const SCHEMA_BYTES_MAX: usize = 32 << 10;
 
@@ -37,7 +38,18 @@ struct NewRecord<'a> {
     /// `None` is null.
     key: Option<(String, DataFormat)>,
     value: Option<(String, DataFormat)>,
+    /// The Protobuf message of the value, if its schema has several.
+    message: Option<&'a str>,
     headers: Vec<(&'a str, &'a str)>,
+}
+
+/// What the form offers for the schema of the value.
+#[derive(Default)]
+struct ValueChoices {
+    /// It is empty unless there are several.
+    messages: Vec<String>,
+    /// Of the first message.
+    example: String,
 }
 
 pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
@@ -82,7 +94,7 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
     } else {
         (Markup::default(), None)
     };
-    let body = form(visit, topic, &preview);
+    let body = form(visit, topic, &value_choices(visit, topic).await, &preview);
     Ok(form_page(
         visit,
         (ConsoleSection::Topics, "Produce a record"),
@@ -91,7 +103,23 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
     ))
 }
 
-fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
+async fn value_choices(visit: &PageRequest, topic: &Arc<str>) -> ValueChoices {
+    let (admission, topic) = (visit.admission.clone(), Arc::clone(topic));
+    let find = move || {
+        let found = latest_schema(rights_of(&admission), (&topic, RecordPart::Value));
+        let schema = found.ok()?.schema;
+        let value_type = schema.value_type(None, TypeRules::Extended).ok()?;
+        let messages = schema.has_several_messages().then(|| schema.record_names());
+        Some(ValueChoices {
+            messages: messages.unwrap_or_default(),
+            example: example_of(&value_type.data_type, SCHEMA_BYTES_MAX),
+        })
+    };
+    let found = visit.broker().schemas.run(find).await;
+    found.flatten().unwrap_or_default()
+}
+
+fn form(visit: &PageRequest, topic: &str, choices: &ValueChoices, preview: &Markup) -> Markup {
     let cancel = html! { a.button href=(paths::topic(topic)) { "Cancel" } };
     if !visit.may_make_changes() {
         return sign_in_needed(visit, &cancel);
@@ -99,7 +127,7 @@ fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
     let formats = DataFormat::ALL.map(|(_, name)| (name, name));
     let format_field = |part: RecordPart, label| {
         let name = format!("{}-format", part.name());
-        let default = if latest_schema(visit, topic, part).is_some() {
+        let default = if latest_version(visit, topic, part).is_some() {
             DataFormat::Schema
         } else {
             DataFormat::Text
@@ -116,11 +144,14 @@ fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
                 (line_field("key", "Key", field("key"), "An empty key is null."))
                 (format_field(RecordPart::Key, "Key format"))
             }
-            @if let Some((subject, version)) = latest_schema(visit, topic, RecordPart::Value) {
+            @if let Some((subject, version)) = latest_version(visit, topic, RecordPart::Value) {
                 @let schema = visit.image.registry().schema_of(&subject, version);
                 details { summary { "Schema of the value" } pre.source { (shown_lines(&readable_schema(&schema.schema_type, &schema.text, SCHEMA_BYTES_MAX), SCHEMA_BYTES_MAX)) } }
             }
-            (area_field("value", "Value", (field("value"), 8), ""))
+            @if !choices.messages.is_empty() {
+                (choice_field("message", "Message", &Vec::from_iter(choices.messages.iter().map(|it| (it, it))), field("message")))
+            }
+            (area_field("value", "Value", (if visit.is_change() { field("value") } else { &choices.example }, 8), ""))
             .pair {
                 (format_field(RecordPart::Value, "Value format"))
                 (line_field("partition", "Partition", field("partition"), "Leave this empty to choose it by the key."))
@@ -135,7 +166,7 @@ fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
     }
 }
 
-fn latest_schema(
+fn latest_version(
     visit: &PageRequest,
     topic: &str,
     part: RecordPart,
@@ -180,6 +211,9 @@ impl<'a> NewRecord<'a> {
             value: (!form.has("tombstone"))
                 .then(|| part("value", "value-format"))
                 .transpose()?,
+            message: Some(form.get("message")).filter(|it| {
+                !it.is_empty() && form.get("value-format") == DataFormat::Schema.name()
+            }),
             headers: headers.ok_or_else(|| {
                 PageError::invalid("Each header must be in the format name=value.")
             })?,
@@ -200,6 +234,8 @@ impl<'a> NewRecord<'a> {
             return Ok(None);
         };
         let (admission, topic) = (visit.admission.clone(), Arc::clone(self.topic));
+        let message = self.message.filter(|_| part == RecordPart::Value);
+        let format = (format, message.map(str::to_owned));
         let encode = move || encode_text(rights_of(&admission), (&topic, part), format, &text);
         let encoded = visit.broker().schemas.run(encode).await;
         let encoded = encoded.ok_or_else(|| {
@@ -229,7 +265,8 @@ impl<'a> NewRecord<'a> {
         let command = match &self.value {
             Some((text, format)) => command
                 .option("--value", text)
-                .option("--value-format", format.name()),
+                .option("--value-format", format.name())
+                .options("--value-message", self.message),
             None => command.flag("--value NULL --null NULL"),
         };
         let headers = self

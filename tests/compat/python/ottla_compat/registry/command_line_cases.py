@@ -93,7 +93,8 @@ def command_line_aborts_a_transaction_and_the_console_marks_its_records(lab: Reg
     producer.produce(topic, b"lost")
     producer.flush(PATIENCE_SECONDS)
     messages = f"/ui/topics/{topic}/messages"
-    equal(1, _page(lab, messages).count(">open<"), "records that are marked as open")
+    everything = messages + "?uncommitted=on"
+    equal(1, _page(lab, everything).count(">open<"), "records that are marked as open")
 
     (listed,) = [it for it in _json(lab, "transaction", "list", "--open") if it["id"] == name]
     equal([{"topic": topic, "partition": 0}], listed["partitions"], "its partitions")
@@ -106,8 +107,8 @@ def command_line_aborts_a_transaction_and_the_console_marks_its_records(lab: Reg
         raise AssertionError("the producer was not fenced")
     except KafkaException:
         pass
-    until("the record is marked as aborted", lambda: _page(lab, messages).count(">aborted<") == 1)
-    committed = _page(lab, messages + "?committed=on")
+    until("the record is marked as aborted", lambda: _page(lab, everything).count(">aborted<") == 1)
+    committed = _page(lab, messages)
     holds(">kept<" in committed and ">lost<" not in committed, "only the committed record is shown")
     equal("kept\n", _ottla(lab, "consume", topic, "--last", "1", "--isolation", "read_committed"), "the last record")
 

@@ -1,4 +1,4 @@
-//! Principals as people write them in new ACLs.
+//! Principals as people write them in ACLs and tenants.
 
 /// Fails if the type of a principal differs from a usual one only in letter case, because such an ACL would match nobody.
 pub fn check_principal_type(principal: &str) -> Result<(), String> {
