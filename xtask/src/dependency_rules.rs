@@ -222,7 +222,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),
-    ("object_store", &["ottla-tiering"]),
+    ("object_store", &["ottla-tiering", "ottla-http-client"]),
     ("reqwest", &["ottla-http-client"]),
     ("memmap2", &["ottla-platform"]),
     (

@@ -37,6 +37,10 @@ pub(super) fn super_users(
         .filter(|user| !user.is_empty())
     {
         match user.split_once(':') {
+            Some(("Group" | "Role", _)) => {
+                let rule = "a list of users: for a group or a role, create ACLs that allow all operations instead";
+                settings.reject(SUPER_USERS, InvalidValueReason::OutOfRange(rule), report);
+            }
             Some((kind, name)) if !kind.is_empty() && !name.is_empty() => {
                 super_users.insert(Principal {
                     kind: kind.to_owned(),

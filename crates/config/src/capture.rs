@@ -9,6 +9,7 @@ use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
 const URL: &str = "ottla.capture.url";
+const SIGNING_NAME: &str = "ottla.capture.catalog.signing.name";
 const CATALOG_URI: &str = "ottla.capture.catalog.uri";
 
 /// `ottla.capture.*`. URLs have no slash at their end.
@@ -29,6 +30,9 @@ pub struct CatalogSettings {
     pub credential: Option<Secret>,
     pub token_endpoint: String,
     pub scope: String,
+    pub token_parameters: Option<String>,
+    /// The AWS service for which requests are signed.
+    pub signing_name: Option<String>,
     pub trust_store: Option<KeyMaterial>,
 }
 
@@ -81,12 +85,20 @@ pub(super) fn capture_settings(
         token_endpoint: text("ottla.capture.catalog.oauth2.server.uri")
             .unwrap_or_else(|| format!("{uri}/v1/oauth/tokens")),
         scope: text("ottla.capture.catalog.scope").unwrap_or_default(),
+        token_parameters: text("ottla.capture.catalog.oauth2.parameters"),
+        signing_name: text(SIGNING_NAME),
         trust_store: text("ottla.capture.catalog.ssl.ca.location").map(|path| KeyMaterial::File {
             path: path.into(),
             password: None,
         }),
         uri,
     });
+    if catalog.as_ref().is_some_and(|it| {
+        it.signing_name.is_some() && (it.token.is_some() || it.credential.is_some())
+    }) {
+        let rule = "unset if the catalog has a token or a credential";
+        settings.reject(SIGNING_NAME, InvalidValueReason::OutOfRange(rule), report);
+    }
     CaptureSettings {
         url,
         threads: size(settings.number("ottla.capture.threads")),

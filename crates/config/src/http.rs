@@ -37,6 +37,8 @@ pub struct HttpSettings {
     pub takes_plaintext_passwords: bool,
     /// `ottla.http.session.ms`.
     pub session_ms: i64,
+    /// `ottla.console.url`, without a path.
+    pub console_url: Option<String>,
     /// `ottla.console.oidc.*`; `None` without single sign-on.
     pub open_id: Option<OpenIdSettings>,
     /// `ottla.gateway.advertised.url`, without a slash at its end.
@@ -105,6 +107,7 @@ pub(super) fn http_settings(
         hosts: settings.items("ottla.http.hosts"),
         takes_plaintext_passwords: settings.boolean(PLAINTEXT_PASSWORDS),
         session_ms: settings.number("ottla.http.session.ms"),
+        console_url: super::open_id::console_url(settings, report),
         open_id: super::open_id::open_id_settings(settings, listeners, report),
         gateway_url: gateway_url(settings, report),
         gateway_consumers_max: size("ottla.gateway.consumers.max"),

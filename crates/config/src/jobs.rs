@@ -12,7 +12,7 @@ use super::settings::MergedSettings;
 
 const ALLOWED_URLS: &str = "ottla.push.allowed.urls";
 
-/// `ottla.capture.*`, `ottla.functions.*`, `ottla.job.*` and `ottla.push.*`.
+/// `ottla.capture.*`, `ottla.functions.*`, `ottla.job.*`, `ottla.link.*` and `ottla.push.*`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JobLimits {
     pub capture: super::capture::CaptureSettings,
@@ -21,6 +21,8 @@ pub struct JobLimits {
     pub worker_memory_bytes: u64,
     pub record_cpu: Duration,
     pub allowed_urls: AllowedUrls,
+    /// In lower case.
+    pub link_aws_hosts: Vec<String>,
     pub push_trust_store: Option<KeyMaterial>,
 }
 
@@ -42,6 +44,12 @@ pub(super) fn job_limits(settings: &MergedSettings, report: &mut ConfigReport) -
             .unsigned_abs(),
         record_cpu: time(settings.number("ottla.functions.record.cpu.ms")),
         allowed_urls: allowed_urls.unwrap_or_default(),
+        link_aws_hosts: Vec::from_iter(
+            settings
+                .items("ottla.link.aws.allowed.hosts")
+                .iter()
+                .map(|it| it.to_ascii_lowercase()),
+        ),
         push_trust_store: trust_store.map(|path| KeyMaterial::File {
             path: path.into(),
             password: None,

@@ -9,6 +9,7 @@ use crate::ListenerConfig;
 
 const CLIENT_ID: &str = "ottla.console.oidc.client.id";
 const ISSUER: &str = "ottla.console.oidc.issuer";
+const PARAMETERS: &str = "ottla.console.oidc.parameters";
 const SECRET: &str = "ottla.console.oidc.client.secret";
 const URL: &str = "ottla.console.url";
 
@@ -20,7 +21,7 @@ pub(super) fn open_id_settings(
 ) -> Option<OpenIdSettings> {
     let text = |name| settings.text(name).filter(|it| !it.is_empty());
     let Some(client_id) = text(CLIENT_ID) else {
-        if let Some(name) = [ISSUER, SECRET, URL]
+        if let Some(name) = [ISSUER, SECRET, PARAMETERS]
             .into_iter()
             .find(|it| settings.is_explicit(it))
         {
@@ -53,17 +54,11 @@ pub(super) fn open_id_settings(
             "set together with an issuer that is a URL, in sasl.oauthbearer.expected.issuer or ottla.console.oidc.issuer",
         );
     }
-    let console_url = text(URL).and_then(|it| origin_of(&it));
-    match (&console_url, text(URL)) {
-        (None, None) => reject(
+    if text(URL).is_none() {
+        reject(
             CLIENT_ID,
             "set together with ottla.console.url, the address at which browsers reach the console",
-        ),
-        (None, Some(_)) => reject(
-            URL,
-            "a URL without a path, such as https://kafka.example.com:9680",
-        ),
-        (Some(_), _) => {}
+        );
     }
     let mut scopes = vec!["openid".to_owned()];
     let named = settings.items("ottla.console.oidc.scopes").join(" ");
@@ -79,13 +74,24 @@ pub(super) fn open_id_settings(
         client_secret: settings
             .password(SECRET)
             .filter(|it| !it.expose().is_empty()),
-        console_url: console_url?,
+        console_url: origin_of(&text(URL)?)?,
+        parameters: text(PARAMETERS).unwrap_or_default(),
         scopes: scopes.join(" "),
         session_ms: settings
             .number("ottla.console.oidc.session.ms")
             .min(settings.number("ottla.http.session.ms")),
         trust_store: oauth.keys.as_ref()?.trust_store.clone(),
     })
+}
+
+/// The scheme, the host and the port by which browsers reach the console.
+pub(super) fn console_url(settings: &MergedSettings, report: &mut ConfigReport) -> Option<String> {
+    let origin = origin_of(&settings.text(URL).filter(|it| !it.is_empty())?);
+    if origin.is_none() {
+        let rule = "a URL without a path, such as https://kafka.example.com:9680";
+        settings.reject(URL, OutOfRange(rule), report);
+    }
+    origin
 }
 
 fn after_scheme(url: &str) -> Option<&str> {

@@ -12,6 +12,8 @@ pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 pub enum HttpError {
     #[error("the URL must begin with http:// or https:// and a host")]
     Url,
+    #[error("the credential for the header {0} contains control characters")]
+    Header(String),
     #[error("the server cannot be reached: {0}")]
     Connect(#[from] std::io::Error),
     #[error("the TLS handshake failed: {0}")]

@@ -11,7 +11,7 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Limited};
 pub use hyper::Uri as Url;
 pub use hyper::header::HeaderValue;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, USER_AGENT};
 use hyper::http::uri::Scheme;
 pub use hyper::{Method, StatusCode};
 use hyper::{Request, Response};
@@ -151,6 +151,54 @@ pub async fn transfer_json(
     receive(request, tls, take).await
 }
 
+/// Gets a document, or posts JSON, with these headers.
+///
+/// # Errors
+/// See [`HttpError`].
+pub async fn transfer_with_headers(
+    url: &Url,
+    headers: Vec<(String, String)>,
+    json: Option<String>,
+    tls: Option<&Arc<ClientConfig>>,
+    take: impl FnMut(StatusCode, &[u8]) -> bool,
+) -> Result<StatusCode, HttpError> {
+    let request = request(url, None, json.map(|json| (json, "application/json")))?;
+    receive(with_headers(request, headers)?, tls, take).await
+}
+
+/// Posts to an authorization server, and returns its response whatever the status.
+pub(crate) async fn post_with_headers(
+    url: &Url,
+    (headers, body): (Vec<(String, String)>, Bytes),
+    tls: Option<&Arc<ClientConfig>>,
+) -> Result<WebhookResponse, HttpError> {
+    let mut request = with_headers(request(url, None, None)?, headers)?;
+    (*request.method_mut(), *request.body_mut()) = (Method::POST, body);
+    let exchanging = async {
+        let (head, body) = send(request, Route::Web, tls).await?.into_parts();
+        let body = Limited::new(body, BODY_BYTES_MAX).collect().await;
+        Ok(WebhookResponse {
+            status: head.status.as_u16(),
+            retry_after_ms: None,
+            body: body.map_err(|_| HttpError::Body)?.to_bytes().into(),
+        })
+    };
+    let exchanged = timeout(EXCHANGE_MAX, exchanging).await;
+    exchanged.unwrap_or(Err(HttpError::TimedOut(EXCHANGE_MAX)))
+}
+
+fn with_headers(
+    mut request: Request<Bytes>,
+    headers: Vec<(String, String)>,
+) -> Result<Request<Bytes>, HttpError> {
+    for (name, value) in headers {
+        let header = HeaderName::try_from(&name).ok().zip(value.parse().ok());
+        let (name, value) = header.ok_or(HttpError::Header(name))?;
+        request.headers_mut().insert(name, value);
+    }
+    Ok(request)
+}
+
 async fn receive(
     request: Request<Bytes>,
     tls: Option<&Arc<ClientConfig>>,
@@ -196,7 +244,7 @@ async fn exchange(
 }
 
 /// The reason in an error response of an authorization server (RFC 6749, section 5.2).
-fn oauth_error(body: &[u8]) -> Option<String> {
+pub(crate) fn oauth_error(body: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
     struct ErrorResponse {
         error: String,

@@ -108,3 +108,9 @@ pub(crate) fn root_cause(error: &reqwest::Error) -> String {
 fn causes(error: &reqwest::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
     std::iter::successors(error.source(), |&cause| cause.source())
 }
+
+/// The outer errors of other libraries can have a URL with a token.
+pub(crate) fn last_cause(error: &(dyn Error + 'static)) -> String {
+    let all = std::iter::successors(Some(error), |&it| it.source());
+    all.last().map(ToString::to_string).unwrap_or_default()
+}

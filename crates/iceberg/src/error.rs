@@ -18,6 +18,11 @@ pub enum TableError {
         "a capture can partition a table only by the day or the hour of _timestamp, and the table has no such partition spec"
     )]
     Partitioning,
+    #[error(
+        "the table's column {0} is not the one that the capture has created: drop the table, and choose where to continue \
+         with `ottla job resume --from`"
+    )]
+    ForeignColumn(String),
     #[error("the table has format version {0}, but a capture writes only version 2")]
     FormatVersion(i32),
     #[error("the table's metadata is too large: expire some of its snapshots")]

@@ -25,6 +25,7 @@ pub mod maintenance;
 pub mod manifest;
 pub mod manifest_list;
 pub mod metadata;
+mod own_columns;
 pub mod position;
 pub mod rows;
 mod statistics;

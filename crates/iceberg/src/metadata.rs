@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::columns::{Column, TableColumns};
 use crate::error::TableError;
+use crate::own_columns::own_sources;
 use crate::rows::TIMESTAMP_ID;
 
 pub const METADATA_BYTES_MAX: usize = 32 << 20;
@@ -16,6 +17,8 @@ const METADATA_ELEMENTS_MAX: usize = 1_000_000;
 /// The table property with [`TableColumns::sources`]. In a table with the extended rules, they are inside an object, so that
 /// release 0.2.0 waits instead of adding columns with other types.
 pub(crate) const SOURCES: &str = "ottla.columns";
+/// Its value in a table that a catalog has just created. The catalog numbers the columns, so their IDs are noted afterward.
+const UNNUMBERED: &str = "new";
 const FIRST_PARTITION_ID: i32 = 1000;
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -209,11 +212,26 @@ impl TableMetadata {
         serde_json::from_slice(json).map_err(|why| TableError::InvalidMetadata(why.to_string()))
     }
 
-    /// The body of the request that creates this table in a REST catalog.
-    pub fn creation_request(&self, name: &str) -> Value {
+    /// The body of the request that creates this table in a REST catalog. Some catalogs choose its location themselves.
+    pub fn creation_request(&self, name: &str, has_location: bool) -> Value {
         let mut properties = self.properties.clone();
         properties.insert("format-version".to_owned(), "2".to_owned());
-        json!({"name": name, "location": self.location, "schema": self.schemas[0], "partition-spec": self.partition_specs[0], "properties": properties})
+        properties.insert(SOURCES.to_owned(), UNNUMBERED.to_owned());
+        let mut request = json!({
+            "name": name, "schema": self.schemas[0], "partition-spec": self.partition_specs[0], "properties": properties,
+            "stage-create": false,
+        });
+        if has_location {
+            request["location"] = json!(self.location);
+        }
+        request
+    }
+
+    /// Whether the IDs that a catalog has given the columns still have to be committed.
+    pub fn is_unnumbered(&self) -> bool {
+        self.properties
+            .get(SOURCES)
+            .is_some_and(|it| it == UNNUMBERED)
     }
 
     pub fn current_snapshot(&self) -> Option<&Snapshot> {
@@ -237,21 +255,30 @@ impl TableMetadata {
     /// Another program has damaged the table.
     pub fn columns(&self) -> Result<TableColumns, TableError> {
         let property = self.properties.get(SOURCES).map_or("", String::as_str);
-        let (sources, rules) = serde_json::from_str(property)
-            .map(|it: ExtendedSources| (it.extended, TypeRules::Extended))
-            .or_else(|_| serde_json::from_str(property).map(|it| (it, TypeRules::Basic)))
-            .map_err(|_| TableError::InvalidProperty(SOURCES))?;
+        let (sources, rules) = if self.is_unnumbered() {
+            (
+                own_sources(&self.current_schema()?.fields)?,
+                TypeRules::Extended,
+            )
+        } else {
+            serde_json::from_str(property)
+                .map(|it: ExtendedSources| (it.extended, TypeRules::Extended))
+                .or_else(|_| serde_json::from_str(property).map(|it| (it, TypeRules::Basic)))
+                .map_err(|_| TableError::InvalidProperty(SOURCES))?
+        };
         if !(0..1 << 30).contains(&self.last_column_id) {
             return Err(TableError::InvalidMetadata(
                 "its last column ID is out of range".to_owned(),
             ));
         }
-        Ok(TableColumns {
+        let columns = TableColumns {
             columns: self.current_schema()?.fields.clone(),
             last_id: self.last_column_id,
             sources,
             rules,
-        })
+        };
+        columns.check_own()?;
+        Ok(columns)
     }
 
     /// The default partition spec. If another program has chosen one that a capture cannot write, it is the newest other one.
@@ -259,9 +286,12 @@ impl TableMetadata {
     /// # Errors
     /// That program has also removed the capture's spec.
     pub fn partitioning(&self) -> Result<Partitioning, TableError> {
+        let timestamp_id = self.columns()?.timestamp_id();
         let is_writable = |spec: &&PartitionSpec| match &spec.fields[..] {
             [] => true,
-            [only] => only.source_id == TIMESTAMP_ID && ["day", "hour"].contains(&&*only.transform),
+            [only] => {
+                Some(only.source_id) == timestamp_id && ["day", "hour"].contains(&&*only.transform)
+            }
             _ => false,
         };
         let writable = self.partition_specs.iter().filter(is_writable);

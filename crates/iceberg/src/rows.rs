@@ -15,7 +15,7 @@ use crate::view::{NewestColumns, columns_of_change};
 /// The end of the year 9999.
 const TIMESTAMP_MS_MAX: i64 = 253_402_300_799_999;
 const SHAPES_MAX: usize = 64;
-/// The column `_timestamp` of a new table has this ID.
+/// The column `_timestamp` has this ID, unless an outside catalog has numbered the columns.
 pub(crate) const TIMESTAMP_ID: i32 = 3;
 
 /// The schemas that some records name, or why they cannot be used.

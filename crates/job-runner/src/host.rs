@@ -1,23 +1,12 @@
 //! How jobs reach worker processes, web servers and object stores. The simulator has its own of each.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::future::BoxFuture;
-use ottla_http_client::{HttpError, WebhookResponse};
-use ottla_job_rules::push::request::RequestHeaders;
+use ottla_http_client::{Endpoint, HttpError};
 use ottla_platform::child::ChildPipes;
 use ottla_security::destinations::Destination;
 use ottla_security::tls::ClientConfig;
-
-/// Posts a request with these headers and this body.
-pub type PushEndpoint = Arc<
-    dyn Fn(RequestHeaders, Bytes) -> BoxFuture<'static, Result<WebhookResponse, HttpError>>
-        + Send
-        + Sync,
->;
 
 pub trait JobHost: Send + Sync {
     /// `name` appears in the list of processes.
@@ -33,7 +22,7 @@ pub trait JobHost: Send + Sync {
         destination: Destination,
         timeout: Duration,
         tls: Option<&ClientConfig>,
-    ) -> Result<PushEndpoint, HttpError>;
+    ) -> Result<Endpoint, HttpError>;
 
     /// The store for the tables of captures.
     ///
@@ -59,10 +48,11 @@ impl JobHost for SystemHost {
         destination: Destination,
         timeout: Duration,
         tls: Option<&ClientConfig>,
-    ) -> Result<PushEndpoint, HttpError> {
-        let webhook = Arc::new(ottla_http_client::Webhook::new(destination, timeout, tls)?);
-        Ok(Arc::new(move |headers, body| {
-            let webhook = Arc::clone(&webhook);
+    ) -> Result<Endpoint, HttpError> {
+        let webhook =
+            std::sync::Arc::new(ottla_http_client::Webhook::new(destination, timeout, tls)?);
+        Ok(std::sync::Arc::new(move |headers, body| {
+            let webhook = std::sync::Arc::clone(&webhook);
             Box::pin(async move { webhook.post(headers, body).await })
         }))
     }

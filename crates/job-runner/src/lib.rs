@@ -34,7 +34,7 @@ mod settings;
 mod status;
 mod trust;
 
+pub use host::JobHost;
 #[cfg(not(ottla_sim))]
 pub use host::SystemHost;
-pub use host::{JobHost, PushEndpoint};
 pub use service::JobService;

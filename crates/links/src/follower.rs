@@ -206,11 +206,17 @@ async fn check_all(
     // Equal epochs do not prove an equal history. A source that has returned to an old copy of its disks uses its epochs
     // again, and so do two sides that have both been promoted since they last agreed.
     let has_end = |copy: &&PartitionCopy| {
-        ends.get(&copy.source)
+        ends.as_ref()
+            .and_then(|it| it.get(&copy.source))
             .is_none_or(|it| it.as_ref().is_ok_and(|it| it.end_offset >= copy.end()))
     };
     let plausible = copies.iter().filter(has_end);
-    let plausible = plausible.map(|it| (it.source.clone(), it.end()));
+    let plausible = plausible.map(|it| {
+        (
+            it.source.clone(),
+            (it.end(), it.source_epoch != LeaderEpoch::UNKNOWN),
+        )
+    });
     let comparisons = Vec::from_iter(plausible.map(|(source, end)| async move {
         let mirror = TopicPartition::new(format!("{prefix}{}", source.topic), source.partition);
         let differ = last_batches_differ([(here, &mirror), (client, &source)], end).await;
@@ -222,7 +228,7 @@ async fn check_all(
         .await;
     let check = |copy: PartitionCopy| {
         let mut facts = || {
-            let epoch_end = copy.batch_epoch().map(|_| {
+            let epoch_end = copy.batch_epoch().and(ends.as_mut()).map(|ends| {
                 ends.remove(&copy.source)
                     .unwrap_or(Err(ErrorCode::UnknownServerError))
             });

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
 use ottla_client::backoff::Backoff;
-use ottla_client::{Address, Client, ClientConfig, TopicPartition};
+use ottla_client::{Address, Client, ClientConfig, ConnectionError, TopicPartition};
+use ottla_platform::work::blocking;
 use ottla_protocol::extensions::links::LinkSettings;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
@@ -23,6 +24,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A partition without a leader must not hold up the others for long.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Of a batch that is decompressed for a comparison.
+const RECORDS_BYTES_MAX: usize = 16 << 20;
 
 /// It connects when it is first used.
 #[derive(Default)]
@@ -76,6 +79,7 @@ fn client_config(broker: &BrokerContext, link: &LinkSettings) -> Result<ClientCo
         seed: Some(broker.random.lock().next_u64()),
         ..ClientConfig::new(Address::parse_list(&link.servers).map_err(invalid)?)
     };
+    config.security.aws_hosts = Some(broker.config.jobs.link_aws_hosts.clone());
     for (name, value) in &link.client {
         if !config.security.set(name, value).map_err(invalid)? {
             return Err(LinkError::UnsupportedConfig(name.clone()));
@@ -84,12 +88,13 @@ fn client_config(broker: &BrokerContext, link: &LinkSettings) -> Result<ClientCo
     Ok(config)
 }
 
-/// Asks a leader where leader epochs end. Each partition comes with that epoch and its current one.
+/// Asks a leader where leader epochs end. Each partition comes with that epoch and its current one. Returns `None` if the
+/// source does not serve this request, as Azure Event Hubs does not.
 pub(crate) async fn epoch_ends(
     client: &Client,
     leader: NodeId,
     asked: &[(TopicPartition, LeaderEpoch, LeaderEpoch)],
-) -> Result<BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>>, LinkError> {
+) -> Result<Option<BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>>>, LinkError> {
     let mut topics = BTreeMap::<&str, Vec<_>>::new();
     for (source, epoch, current) in asked {
         let asked = OffsetForLeaderPartition::default()
@@ -101,7 +106,7 @@ pub(crate) async fn epoch_ends(
             .push(asked.with_current_leader_epoch(current.0));
     }
     if topics.is_empty() {
-        return Ok(BTreeMap::new());
+        return Ok(Some(BTreeMap::new()));
     }
     let topics = topics.into_iter().map(|(name, partitions)| {
         OffsetForLeaderTopic::default()
@@ -116,13 +121,11 @@ pub(crate) async fn epoch_ends(
             request.clone().with_replica_id(BrokerId(-1))
         }
     };
-    let response = client
-        .connection(leader)
-        .await
-        .map_err(cannot_read)?
-        .call_with(build)
-        .await
-        .map_err(cannot_read)?;
+    let connection = client.connection(leader).await.map_err(cannot_read)?;
+    let response = match connection.call_with(build).await {
+        Err(ConnectionError::Unsupported { .. }) => return Ok(None),
+        response => response.map_err(cannot_read)?,
+    };
     let ends = response.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|it| {
             let end = match ErrorCode::from_code(it.error_code) {
@@ -135,20 +138,37 @@ pub(crate) async fn epoch_ends(
             (TopicPartition::new(topic.topic.as_str(), it.partition), end)
         })
     });
-    Ok(ends.collect())
+    Ok(Some(ends.collect()))
 }
 
-/// Whether two partitions have different batches just before an offset.
+/// Whether two partitions have different batches just before an offset. A source without leader epochs is a service that only
+/// speaks Kafka's protocol, and may form other batches for each response, so its last record is compared instead.
 pub(crate) async fn last_batches_differ(
     sides: [(&Client, &TopicPartition); 2],
-    end: Offset,
+    (end, has_epochs): (Offset, bool),
 ) -> Result<bool, LinkError> {
-    let (last, mut headers) = (end.saturating_add(-1), Vec::new());
+    let (last, mut batches) = (end.saturating_add(-1), Vec::new());
     for (client, partition) in sides.into_iter().filter(|_| end > Offset::ZERO) {
         match client.admin().read_one_batch(partition, last).await {
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {}
-            read => headers.extend(read?.batches.first().map(|it| it.header)),
+            read => batches.extend(read?.batches.first().cloned()),
         }
     }
+    if !has_epochs {
+        let compare = move || {
+            let mut found = batches.iter().filter_map(|batch| {
+                let mut records = batch.records(RECORDS_BYTES_MAX).ok()?.map_while(Result::ok);
+                records
+                    .find(|it| it.offset == last)
+                    .map(|it| (it.key, it.value))
+            });
+            found
+                .next()
+                .zip(found.next())
+                .is_some_and(|it| it.0 != it.1)
+        };
+        return blocking(compare).await.map_err(invalid);
+    }
+    let headers = Vec::from_iter(batches.iter().map(|it| it.header));
     Ok(contradict(last, headers.first(), headers.get(1)))
 }

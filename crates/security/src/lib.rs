@@ -13,7 +13,9 @@
 //! - [`cluster_key`] derives keys from the secret that all brokers share.
 //! - [`session_token`] defines the tokens for console sessions.
 //! - [`destinations`] limits where records are pushed, and [`webhooks`] signs those requests.
+//! - [`aws_signature`] signs requests to AWS, and the tokens of Amazon MSK.
 
+pub mod aws_signature;
 pub mod cluster_key;
 pub mod destinations;
 pub mod distinguished_name;

@@ -79,8 +79,15 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
             ));
         }
     };
+    let explained = |error| match printable(&to_io(error).to_string()) {
+        text if text.contains("external_account") => io::Error::other(
+            "credentials of Workload Identity Federation are not supported: use the key of a service account, or the \
+             identity of the machine or the pod",
+        ),
+        text => io::Error::other(text),
+    };
     Ok(Arc::new(Provider {
-        store: built.map_err(|error| io::Error::other(printable(&to_io(error).to_string())))?,
+        store: built.map_err(explained)?,
         prefix: Path::parse(if directory.is_some() { "" } else { prefix })
             .map_err(io::Error::other)?,
         directory,

@@ -68,6 +68,9 @@ spec:
         httpGet: {path: /readyz/replicas, port: http, scheme: {{ $scheme }}}
         timeoutSeconds: 5
         periodSeconds: 5
+        # These 30 seconds let clients learn the pod's new address before the next broker restarts. Before Kubernetes 1.34,
+        # minReadySeconds has no effect on pods that are managed in parallel.
+        successThreshold: 7
       resources: {{ .Values.resources | default dict | toJson }}
       terminationMessagePolicy: FallbackToLogsOnError
   volumes:

@@ -15,8 +15,6 @@ spec:
   replicas: {{ .Values.replicas }}
   # The cluster forms only when its first three brokers run.
   podManagementPolicy: Parallel
-  # This gives the clients time to learn a pod's new address before the next broker restarts.
-  minReadySeconds: 30
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}
   template: {{- $pod | nindent 4 }}

@@ -1,6 +1,7 @@
 //! Reads the public keys of authorization servers, again and again, for the listeners with OAUTHBEARER. While a server is
 //! down, the old keys stay in use.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -67,6 +68,11 @@ impl TokenKeys {
     /// Starts reading the keys of all listeners.
     pub(super) fn start(config: &Config, clock: &Arc<dyn Clock>) -> Result<TokenKeys, StartError> {
         let mut keys = TokenKeys::default();
+        let passwords = config
+            .listeners
+            .iter()
+            .filter_map(|it| it.sasl.as_ref()?.plain_users.as_ref());
+        let users = BTreeSet::from_iter(passwords.flat_map(|it| it.keys().cloned()));
         for listener in &config.listeners {
             let sasl = listener.sasl.as_ref();
             let Some(settings) = sasl.and_then(|sasl| sasl.oauth.as_ref()) else {
@@ -74,7 +80,11 @@ impl TokenKeys {
             };
             let served = Arc::new(TokenListener {
                 name: listener.name.clone(),
-                verifier: Arc::new(TokenVerifier::new(settings, Arc::clone(clock))),
+                verifier: Arc::new(TokenVerifier::new(
+                    settings,
+                    users.clone(),
+                    Arc::clone(clock),
+                )),
                 failed_fetches: Counter::default(),
             });
             if let Some(settings) = &settings.keys {

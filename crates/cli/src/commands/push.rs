@@ -7,8 +7,8 @@ use clap::{Args, Subcommand};
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER,
-    PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL,
-    PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
+    PUSH_HEADERS, PUSH_OAUTH_PARAMETERS, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET,
+    PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_security::webhooks::new_signing_secret;
@@ -77,7 +77,7 @@ pub(crate) struct UpdatePushArgs {
     no_filter: bool,
 
     /// Stop using OAuth
-    #[arg(long, conflicts_with_all = ["oauth_token_url", "oauth_client_id", "oauth_secret_file", "oauth_scope"])]
+    #[arg(long, conflicts_with_all = ["oauth_token_url", "oauth_client_id", "oauth_secret_file", "oauth_scope", "oauth_parameters"])]
     no_oauth: bool,
 }
 
@@ -147,6 +147,10 @@ struct PushOptions {
     /// The scope of the access tokens
     #[arg(long, value_name = "SCOPE")]
     oauth_scope: Option<String>,
+
+    /// Further parameters for the token endpoint, such as audience=https://api.example, separated by &
+    #[arg(long, value_name = "NAME=VALUE")]
+    oauth_parameters: Option<String>,
 }
 
 impl PushOptions {
@@ -171,6 +175,7 @@ impl PushOptions {
                 client_secret.map(|it| it.trim().to_owned()),
             ),
             (PUSH_SCOPE, self.oauth_scope),
+            (PUSH_OAUTH_PARAMETERS, self.oauth_parameters),
             (PUSH_URL, url),
             ("ottla.share.order", self.order),
             (PUSH_CONCURRENCY, self.concurrency.map(|it| it.to_string())),
@@ -276,6 +281,7 @@ impl UpdatePushArgs {
                     PUSH_CLIENT_ID,
                     PUSH_CLIENT_SECRET,
                     PUSH_SCOPE,
+                    PUSH_OAUTH_PARAMETERS,
                 ]
                 .map(|it| (it, None)),
             );

@@ -34,6 +34,7 @@ impl BrokerConnection {
         let response = self.call_with_version(&request, HANDSHAKE_VERSION);
         check_handshake(&response.await?, login)?;
 
+        let mut name = login.user().to_owned();
         let (user, password, is_token) = match login {
             SaslLogin::Password(PasswordLogin {
                 user,
@@ -45,6 +46,11 @@ impl BrokerConnection {
                 let token = tokens.token().await;
                 let token =
                     token.map_err(|why| AuthenticationError::AccessToken(why.to_string()))?;
+                (String::new(), token, false)
+            }
+            SaslLogin::Msk(login) => {
+                let token;
+                (token, name) = login.token().await?;
                 (String::new(), token, false)
             }
         };
@@ -59,7 +65,7 @@ impl BrokerConnection {
             let code = ErrorCode::from_code(response.error_code);
             if code != ErrorCode::None {
                 let detail = response.error_message.as_deref();
-                return Err(rejected(login, detail.unwrap_or(code.message())).into());
+                return Err(rejected(login, &name, detail.unwrap_or(code.message())).into());
             }
             let step = move || {
                 let next = client.step(&response.auth_bytes);
@@ -136,13 +142,13 @@ fn check_handshake(
                 .map(ToString::to_string)
                 .collect(),
         }),
-        other => Err(rejected(login, other.message())),
+        other => Err(rejected(login, login.user(), other.message())),
     }
 }
 
-fn rejected(login: &SaslLogin, detail: &str) -> AuthenticationError {
+fn rejected(login: &SaslLogin, user: &str, detail: &str) -> AuthenticationError {
     AuthenticationError::Rejected {
-        user: login.user().to_owned(),
+        user: user.to_owned(),
         mechanism: login.mechanism().name(),
         detail: detail.to_owned(),
     }

@@ -65,9 +65,12 @@ impl BrokerConnection {
 
     pub(crate) async fn connect_to(
         address: &Address,
-        options: ConnectionOptions,
+        mut options: ConnectionOptions,
         expected: Option<ExpectedBroker>,
     ) -> Result<Self, ConnectionError> {
+        if let Some(SaslLogin::Msk(login)) = options.security.login.as_deref() {
+            options.security.login = Some(Arc::new(SaslLogin::Msk(login.at(address)?)));
+        }
         let deadline = Deadline::new(options.connect_timeout);
         if let Some(dialer) = options.security.dialer.clone() {
             let opening = async {

@@ -5,20 +5,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
-use ottla_http_client::{
-    AuthorizationRequest, HeaderValue, HttpError, Url, ask_authorization_server, is_encrypted,
-    parse_url,
-};
+use ottla_http_client::{OAuthClient, TokenError, is_encrypted, parse_url, web_endpoint};
 use ottla_platform::files::read_limited;
 use ottla_platform::work::blocking;
 use ottla_security::jaas::LoginModule;
 use ottla_security::secret::Secret;
 use ottla_security::tls::options::trust_store_in_jaas;
-use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
+use ottla_security::tls::{FILE_BYTES_MAX, web_client_config};
 
 use super::error::SecurityError;
 use super::settings::SecuritySettings;
@@ -33,36 +26,22 @@ const CLIENT_SECRET: (&str, &str) = (
     "sasl.oauthbearer.client.secret",
 );
 const SCOPE: &str = "sasl.oauthbearer.scope";
+const PARAMETERS: &str = "sasl.oauthbearer.token.endpoint.parameters";
 /// The longest token that is read from a file.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
 pub(crate) enum AccessTokens {
     File(PathBuf),
-    Server(Box<TokenEndpoint>),
-}
-
-pub(crate) struct TokenEndpoint {
-    url: Url,
-    client_id: String,
-    client_secret: Secret,
-    scope: Option<String>,
-    tls: Option<Arc<ClientConfig>>,
+    Server(Box<ottla_http_client::AccessTokens>),
 }
 
 /// Why a client has no access token.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessTokenError {
     #[error("{URL}: {0}")]
-    Server(#[from] HttpError),
-    #[error("{URL}: the server's response has no access_token")]
-    NoToken,
+    Server(#[from] TokenError),
     #[error("{}: {why}", file.display())]
     File { file: PathBuf, why: std::io::Error },
-}
-
-#[derive(Deserialize)]
-struct TokenResponse {
-    access_token: String,
 }
 
 /// The address may have a password.
@@ -107,19 +86,24 @@ impl AccessTokens {
         } else {
             None
         };
-        Ok(AccessTokens::Server(Box::new(TokenEndpoint {
-            url,
-            client_id: either(CLIENT_ID, "clientId")?.expose().to_owned(),
-            client_secret: either(CLIENT_SECRET, "clientSecret")?,
-            scope: scope.map(|scope| scope.expose().to_owned()),
-            tls,
-        })))
+        let (id, secret) = (
+            either(CLIENT_ID, "clientId")?,
+            either(CLIENT_SECRET, "clientSecret")?,
+        );
+        let client = OAuthClient {
+            id: id.expose(),
+            secret: secret.expose(),
+            scope: scope.as_ref().map(Secret::expose),
+            parameters: settings.given(PARAMETERS).map(Secret::expose),
+        };
+        let tokens = ottla_http_client::AccessTokens::new(web_endpoint(url, tls), &client);
+        Ok(AccessTokens::Server(Box::new(tokens)))
     }
 
     /// A new token for each authentication: the last one may have expired.
     pub(crate) async fn token(&self) -> Result<Secret, AccessTokenError> {
         match self {
-            AccessTokens::Server(endpoint) => endpoint.token().await,
+            AccessTokens::Server(tokens) => Ok(Secret::new(tokens.new_token().await?.0)),
             AccessTokens::File(file) => {
                 let path = file.clone();
                 let read = blocking(move || read_limited(&path, TOKEN_BYTES_MAX)).await;
@@ -132,35 +116,4 @@ impl AccessTokens {
             }
         }
     }
-}
-
-impl TokenEndpoint {
-    async fn token(&self) -> Result<Secret, AccessTokenError> {
-        let credentials = format!("{}:{}", self.client_id, self.client_secret.expose());
-        let header = format!("Basic {}", BASE64_STANDARD.encode(credentials));
-        let mut header = HeaderValue::try_from(header).expect("base64 is valid in a header");
-        header.set_sensitive(true);
-        let scope = self.scope.as_deref().map(url_encoded);
-        let request = AuthorizationRequest {
-            authorization: Some(header),
-            form: Some(match scope {
-                Some(scope) => format!("grant_type=client_credentials&scope={scope}"),
-                None => "grant_type=client_credentials".to_owned(),
-            }),
-        };
-        let response = ask_authorization_server(&self.url, request, self.tls.as_ref()).await?;
-        let response: TokenResponse =
-            serde_json::from_slice(&response).map_err(|_| AccessTokenError::NoToken)?;
-        Ok(Secret::new(response.access_token))
-    }
-}
-
-fn url_encoded(text: &str) -> String {
-    // Only the unreserved characters of RFC 3986 stay as they are.
-    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
-        .remove(b'-')
-        .remove(b'.')
-        .remove(b'_')
-        .remove(b'~');
-    utf8_percent_encode(text, ENCODED).to_string()
 }

@@ -20,7 +20,7 @@ pub enum SecurityError {
     #[error("no SASL mechanism is configured: set sasl.mechanism, for example SCRAM-SHA-512")]
     NoMechanism,
     #[error(
-        "sasl.mechanism: {0} is not supported: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER"
+        "sasl.mechanism: {0} is not supported: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM"
     )]
     Mechanism(String),
     #[error(
@@ -40,6 +40,8 @@ pub enum SecurityError {
     LoginModule,
     #[error("sasl.jaas.config: delegation tokens (tokenauth) require a SCRAM mechanism")]
     TokenWithoutScram,
+    #[error("sasl.jaas.config: {0}")]
+    AwsOption(&'static str),
     /// A key store or a trust store cannot be used.
     #[error(transparent)]
     Tls(#[from] Arc<TlsError>),

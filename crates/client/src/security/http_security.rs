@@ -42,6 +42,13 @@ impl HttpSecurity {
             ));
         }
         let header = match settings.login().map_err(|error| error.to_string())? {
+            // Only MSK's own brokers may see its tokens.
+            SaslLogin::Msk(_) => {
+                return Ok(HttpSecurity {
+                    tls,
+                    authorization: None,
+                });
+            }
             SaslLogin::Password(login) if login.is_token => {
                 return Err(
                     "the HTTP port does not accept delegation tokens: use a password or an OAuth \

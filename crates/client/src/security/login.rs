@@ -6,6 +6,7 @@ use ottla_security::secret::Secret;
 
 use super::access_tokens::AccessTokens;
 use super::error::SecurityError;
+use super::msk::{self, MskLogin};
 use super::settings::SecuritySettings;
 
 const MECHANISM: &str = "sasl.mechanism";
@@ -19,6 +20,7 @@ pub(crate) enum SaslLogin {
     Password(PasswordLogin),
     /// With OAUTHBEARER.
     AccessToken(AccessTokens),
+    Msk(MskLogin),
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -34,7 +36,7 @@ impl SaslLogin {
     pub(crate) fn mechanism(&self) -> Mechanism {
         match self {
             SaslLogin::Password(login) => login.mechanism,
-            SaslLogin::AccessToken(_) => Mechanism::OauthBearer,
+            SaslLogin::AccessToken(_) | SaslLogin::Msk(_) => Mechanism::OauthBearer,
         }
     }
 
@@ -42,7 +44,7 @@ impl SaslLogin {
     pub(crate) fn user(&self) -> &str {
         match self {
             SaslLogin::Password(login) => &login.user,
-            SaslLogin::AccessToken(_) => "of the access token",
+            SaslLogin::AccessToken(_) | SaslLogin::Msk(_) => "of the access token",
         }
     }
 }
@@ -53,14 +55,23 @@ impl SecuritySettings {
         let name = self.either(MECHANISM, "sasl.mechanisms")?;
         let name = name.ok_or(SecurityError::NoMechanism)?;
         let mechanism = Mechanism::from_name(&name.expose().to_ascii_uppercase());
-        if mechanism == Some(Mechanism::Gssapi) {
+        let module = || {
+            self.secret(JAAS)
+                .map(|text| jaas::parse(text.expose()))
+                .transpose()
+        };
+        let has_handler = msk::HANDLERS.iter().any(|it| self.given(it).is_some());
+        if name.expose().eq_ignore_ascii_case(msk::MECHANISM)
+            || has_handler && mechanism == Some(Mechanism::OauthBearer)
+        {
+            return MskLogin::open(self, module()?.as_ref()).map(SaslLogin::Msk);
+        } else if mechanism == Some(Mechanism::Gssapi) {
             return Err(SecurityError::Kerberos);
         }
         let mechanism =
             mechanism.ok_or_else(|| SecurityError::Mechanism(name.expose().to_owned()))?;
         if mechanism == Mechanism::OauthBearer {
-            let module = self.secret(JAAS).map(|text| jaas::parse(text.expose()));
-            let tokens = AccessTokens::open(self, module.transpose()?.as_ref())?;
+            let tokens = AccessTokens::open(self, module()?.as_ref())?;
             return Ok(SaslLogin::AccessToken(tokens));
         }
         let named = (self.text(USER), self.secret(PASSWORD));

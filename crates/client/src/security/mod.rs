@@ -4,6 +4,7 @@
 //! - `tls_settings`: what they say about TLS;
 //! - `login`: what they say about SASL;
 //! - `access_tokens`: where access tokens come from;
+//! - `msk`: the tokens of Amazon MSK;
 //! - [`connection_security`]: the result, with the files read, which connections share;
 //! - [`error`]: what is wrong with the settings.
 
@@ -12,6 +13,7 @@ mod connection_security;
 mod error;
 mod http_security;
 mod login;
+mod msk;
 mod settings;
 mod tls_settings;
 

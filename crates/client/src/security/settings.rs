@@ -10,6 +10,7 @@ use ottla_security::sasl::{Mechanism, ScramMechanism};
 use ottla_security::secret::Secret;
 
 use super::error::SecurityError;
+use super::msk::{HANDLERS, PACKAGE};
 use crate::config::{InvalidSetting, boolean};
 
 pub(super) const PROTOCOL: &str = "security.protocol";
@@ -17,7 +18,7 @@ pub(super) const HOST_CHECK: &str = "ssl.endpoint.identification.algorithm";
 pub(super) const CERTIFICATE_CHECK: &str = "enable.ssl.certificate.verification";
 
 /// Settings whose values can be shown in errors, without spaces around them.
-const TEXTS: [&str; 19] = [
+const TEXTS: [&str; 22] = [
     PROTOCOL,
     "ssl.truststore.type",
     "ssl.truststore.location",
@@ -30,6 +31,9 @@ const TEXTS: [&str; 19] = [
     "sasl.oauthbearer.token.endpoint.url",
     "sasl.oauthbearer.client.credentials.client.id",
     "sasl.oauthbearer.scope",
+    "sasl.oauthbearer.token.endpoint.parameters",
+    HANDLERS[0],
+    HANDLERS[1],
     // librdkafka's
     "sasl.mechanisms",
     "sasl.username",
@@ -62,6 +66,8 @@ const SECRETS: [&str; 13] = [
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct SecuritySettings {
     values: BTreeMap<&'static str, Secret>,
+    /// If it is set, the AWS identity of this process signs in only at the hosts that fit one of these patterns.
+    pub aws_hosts: Option<Vec<String>>,
 }
 
 impl SecuritySettings {
@@ -81,6 +87,10 @@ impl SecuritySettings {
             TEXTS.into_iter().find(is_it),
             SECRETS.into_iter().find(is_it),
         ) {
+            // This client cannot run other Java classes.
+            (Some(name), _) if HANDLERS.contains(&name) && !value.trim().starts_with(PACKAGE) => {
+                return Ok(false);
+            }
             (Some(name), _) => (name, value.trim()),
             // A variable that was filled from a file often ends with a line break, which a broker ignores too.
             (None, Some(name @ "sasl.password")) => (name, value.trim_end_matches(['\r', '\n'])),

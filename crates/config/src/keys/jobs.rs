@@ -75,6 +75,21 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The scope that the OAuth client requests.",
     ),
     SettingDefinition::new(
+        "ottla.capture.catalog.oauth2.parameters",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "Further parameters that the OAuth client sends, such as audience=NAME or resource=URL, separated by &.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.signing.name",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The AWS service for which requests to the catalog are signed: glue or s3tables. The broker's AWS credentials are \
+         used, and the region in the catalog's host name or in AWS_REGION.",
+    ),
+    SettingDefinition::new(
         "ottla.capture.catalog.ssl.ca.location",
         SettingType::String,
         None,
@@ -112,6 +127,14 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::AtLeast(10),
         "How much CPU time a function can use for one record before that record fails. A record that is larger than 16 KiB gets \
          this time for each 16 KiB, up to 64 times.",
+    ),
+    SettingDefinition::new(
+        "ottla.link.aws.allowed.hosts",
+        SettingType::List,
+        Some(""),
+        SettingValidator::Any,
+        "The brokers of Amazon MSK at which links may sign in with this broker's AWS identity, as HOST or HOST:PORT. A * \
+         stands for any text, as in *.prod.x7k2.c2.kafka.eu-west-1.amazonaws.com. If the list is empty, no link may use it.",
     ),
     SettingDefinition::new(
         "ottla.push.allowed.urls",

@@ -168,6 +168,13 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The issuer of the provider's ID tokens, if it differs from sasl.oauthbearer.expected.issuer.",
     ),
     SettingDefinition::new(
+        "ottla.console.oidc.parameters",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "Further parameters of the request to sign in, such as audience=NAME or prompt=login, separated by &.",
+    ),
+    SettingDefinition::new(
         "ottla.console.oidc.scopes",
         SettingType::List,
         Some("openid,profile"),
@@ -186,8 +193,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::Any,
-        "The address at which browsers reach the console for single sign-on, such as https://kafka.example.com:9680. The \
-         provider sends them back to the path /ui/oidc/callback there.",
+        "The address at which browsers reach the console, such as https://kafka.example.com:9680. With https, its cookies \
+         are never sent without TLS. Single sign-on returns to the path /ui/oidc/callback there.",
     ),
     SettingDefinition::new(
         "ottla.http.hosts",

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use axum::body::Body;
 use hyper::header::{CACHE_CONTROL, HeaderValue};
 use hyper::{Response, StatusCode};
+use md5::{Digest, Md5};
 
 use crate::reply::response;
 
@@ -27,7 +28,7 @@ const ASSETS: &[(&str, &str, &str)] = &[
 
 static HASHED_NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
     let hashed = |(name, _, content): &(&str, &str, &str)| {
-        format!("{}-{name}", &format!("{:x}", md5::compute(content))[..12])
+        format!("{}-{name}", &hex::encode(Md5::digest(content))[..12])
     };
     ASSETS.iter().map(hashed).collect()
 });

@@ -11,6 +11,8 @@ pub(super) enum ConsoleCookie {
     Session,
     /// It has to come along when the identity provider sends the browser back.
     PendingSignIn,
+    /// Some providers need it back to end their own session.
+    IdToken,
 }
 
 impl ConsoleCookie {
@@ -37,13 +39,13 @@ impl ConsoleCookie {
         (token, lifetime_ms): (&str, i64),
     ) -> HeaderValue {
         let (name, seconds) = (self.name(services, connection), lifetime_ms / 1000);
-        let scope = if connection.is_encrypted {
+        let scope = if uses_https(services, connection) {
             "Path=/; Secure"
         } else {
             "Path=/ui"
         };
         let same_site = match self {
-            ConsoleCookie::Session => "Strict",
+            ConsoleCookie::Session | ConsoleCookie::IdToken => "Strict",
             ConsoleCookie::PendingSignIn => "Lax",
         };
         let cookie =
@@ -55,7 +57,7 @@ impl ConsoleCookie {
     fn name(self, services: &HttpServices, connection: &HttpConnection) -> String {
         let image = services.broker.metadata_cache.current();
         let cluster = paths::encoded(image.cluster_id().unwrap_or_default());
-        let prefix = if connection.is_encrypted {
+        let prefix = if uses_https(services, connection) {
             "__Host-"
         } else {
             ""
@@ -63,7 +65,14 @@ impl ConsoleCookie {
         let suffix = match self {
             ConsoleCookie::Session => "",
             ConsoleCookie::PendingSignIn => "-oidc",
+            ConsoleCookie::IdToken => "-id",
         };
         format!("{prefix}ottla-{cluster}{suffix}")
     }
+}
+
+/// Whether the browser does, although a proxy may have ended TLS.
+fn uses_https(services: &HttpServices, connection: &HttpConnection) -> bool {
+    let url = services.broker.config.http.console_url.as_ref();
+    connection.is_encrypted || url.is_some_and(|it| it.starts_with("https:"))
 }

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use ottla_http_client::{
-    AuthorizationRequest, HeaderValue, HttpError, ask_authorization_server, parse_url,
+    AuthorizationRequest, HeaderValue, HttpError, ask_authorization_server, client_authorization,
+    parse_url,
 };
 use ottla_platform::files;
 use ottla_platform::work::blocking;
@@ -88,7 +87,11 @@ impl IdentityProvider {
             (Vec::from(pending.token_request(settings, code)), None);
         match &settings.client_secret {
             Some(secret) if endpoints.metadata.takes_basic_secret() => {
-                authorization = Some(basic(&settings.client_id, secret.expose()))
+                authorization = HeaderValue::try_from(client_authorization(
+                    &settings.client_id,
+                    secret.expose(),
+                ))
+                .ok()
             }
             secret => {
                 fields.push(("client_id", settings.client_id.clone()));
@@ -141,17 +144,4 @@ async fn discover(settings: &OpenIdSettings) -> Result<ProviderEndpoints, Single
         metadata: ProviderMetadata::read(&json, &settings.issuer)?,
         tls,
     })
-}
-
-/// Both parts are encoded as in a form first (RFC 6749, section 2.3.1).
-fn basic(client_id: &str, secret: &str) -> HeaderValue {
-    let [client_id, secret] = [client_id, secret]
-        .map(|it| String::from_iter(form_urlencoded::byte_serialize(it.as_bytes())));
-    let text = format!(
-        "Basic {}",
-        BASE64_STANDARD.encode(format!("{client_id}:{secret}"))
-    );
-    let mut header = HeaderValue::try_from(text).expect("base64 is valid in a header");
-    header.set_sensitive(true);
-    header
 }

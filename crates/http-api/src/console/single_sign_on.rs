@@ -15,6 +15,7 @@ use ottla_security::oauth::open_id::{
     CALLBACK_PATH, OpenIdSettings, PENDING_MS_MAX, PendingSignIn,
 };
 use ottla_security::principal::Principal;
+use ottla_security::secret::Secret;
 use ottla_security::session_token::SessionClaims;
 
 use super::cookies::ConsoleCookie;
@@ -41,6 +42,15 @@ struct SignInStep<'a> {
     query: FormFields,
 }
 
+struct SignedIn {
+    user: String,
+    /// Of the session.
+    token: String,
+    id_token: Secret,
+    /// The page that the user wanted.
+    next: String,
+}
+
 /// For a GET request to one of the [`PATHS`].
 pub(super) async fn respond(
     services: &HttpServices,
@@ -61,15 +71,21 @@ pub(super) async fn respond(
         connection,
         query,
     };
-    let (done, what) = match head.uri.path() {
-        START => (step.start().await, "Single sign-on has failed"),
-        SIGN_OUT => (
-            step.sign_out().await,
-            "You are signed out of the console, but not of the identity provider",
-        ),
-        _ => (step.finish().await, "Single sign-on has failed"),
+    let done = match head.uri.path() {
+        START => step.start().await,
+        SIGN_OUT => {
+            let what = "You are signed out of the console, but not of the identity provider";
+            let mut response = step
+                .sign_out()
+                .await
+                .unwrap_or_else(|it| failure_page(what, &it));
+            let removal = ConsoleCookie::IdToken.header(services, connection, ("", 0));
+            response.headers_mut().insert(SET_COOKIE, removal);
+            return response;
+        }
+        _ => step.finish().await,
     };
-    done.unwrap_or_else(|error| failure_page(what, &error))
+    done.unwrap_or_else(|error| failure_page("Single sign-on has failed", &error))
 }
 
 impl SignInStep<'_> {
@@ -88,7 +104,11 @@ impl SignInStep<'_> {
         );
         let mut response = redirect(&with_parameters(
             &endpoints.metadata.authorization_endpoint,
-            pending.request(settings),
+            pending
+                .request(settings)
+                .map(|it| (it.0.to_owned(), it.1))
+                .into_iter()
+                .chain(form_urlencoded::parse(settings.parameters.as_bytes()).into_owned()),
         ));
         let cookie = ConsoleCookie::PendingSignIn.header(
             self.services,
@@ -102,7 +122,7 @@ impl SignInStep<'_> {
     async fn finish(&self) -> Result<Response<Body>, SingleSignOnError> {
         let (services, connection) = (self.services, self.connection);
         let finished = self.session_token().await;
-        let user = finished.as_ref().map_or("", |it| &it.0);
+        let user = finished.as_ref().map_or("", |it| &it.user);
         let principal = if finished.is_ok() {
             Principal::user(user)
         } else {
@@ -119,12 +139,25 @@ impl SignInStep<'_> {
             .security
             .audit
             .sign_in(&http_peer(connection.address, principal), &sign_in);
-        let (_, token, next) = finished?;
+        let SignedIn {
+            token,
+            id_token,
+            next,
+            ..
+        } = finished?;
         let mut response = leading_to(&next);
         let headers = response.headers_mut();
         headers.append(
             SET_COOKIE,
             ConsoleCookie::Session.header(services, connection, (&token, self.settings.session_ms)),
+        );
+        // A token that a cookie cannot hold also must not leave an earlier one there.
+        let hint = Some(id_token.expose())
+            .filter(|it| it.len() <= TOKEN_BYTES_MAX && it.bytes().all(|it| it.is_ascii_graphic()));
+        let hint = hint.map_or(("", 0), |it| (it, self.settings.session_ms));
+        headers.append(
+            SET_COOKIE,
+            ConsoleCookie::IdToken.header(services, connection, hint),
         );
         headers.append(
             SET_COOKIE,
@@ -133,8 +166,7 @@ impl SignInStep<'_> {
         Ok(response)
     }
 
-    /// Returns the user, the token and the page that the user wanted.
-    async fn session_token(&self) -> Result<(String, String, String), SingleSignOnError> {
+    async fn session_token(&self) -> Result<SignedIn, SingleSignOnError> {
         let (services, settings, query) = (self.services, self.settings, &self.query);
         let (image, clock) = (
             services.broker.metadata_cache.current(),
@@ -178,11 +210,12 @@ impl SignInStep<'_> {
             claims.keep_groups(&named_groups(&image));
             sealed(&claims)
         });
-        Ok((
-            claims.user,
-            token.ok_or(SingleSignOnError::TooManyGroups)?,
-            pending.next,
-        ))
+        Ok(SignedIn {
+            user: claims.user,
+            token: token.ok_or(SingleSignOnError::TooManyGroups)?,
+            id_token: tokens.id_token,
+            next: pending.next,
+        })
     }
 
     /// Follows OpenID Connect RP-Initiated Logout 1.0. The session of the console has ended already.
@@ -196,6 +229,10 @@ impl SignInStep<'_> {
                 format!("{}{SIGN_IN}", settings.console_url),
             ),
         ];
+        let hint = ConsoleCookie::IdToken.read(self.services, &self.head.headers, self.connection);
+        let parameters = parameters
+            .into_iter()
+            .chain(hint.map(|it| ("id_token_hint", it.to_owned())));
         let link = endpoints
             .metadata
             .end_session_endpoint
@@ -222,7 +259,7 @@ pub(super) fn named_groups(image: &MetadataImage) -> BTreeSet<&str> {
 /// An endpoint can have a query of its own.
 fn with_parameters(
     url: &str,
-    parameters: impl IntoIterator<Item = (&'static str, String)>,
+    parameters: impl IntoIterator<Item = (impl AsRef<str>, String)>,
 ) -> String {
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(parameters)

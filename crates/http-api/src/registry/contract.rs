@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use md5::{Digest, Md5};
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode, SchemaReference, StoredSchema};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -128,10 +129,10 @@ impl ContractMetadata {
         self
     }
 
-    fn hash(&self, hash: &mut md5::Context) {
+    fn hash(&self, hash: &mut Md5) {
         for (path, tags) in &self.tags {
-            hash.consume(path);
-            tags.iter().for_each(|tag| hash.consume(tag));
+            hash.update(path);
+            tags.iter().for_each(|tag| hash.update(tag));
         }
         let properties = self
             .properties
@@ -139,7 +140,7 @@ impl ContractMetadata {
             .flat_map(|(name, value)| [name, value]);
         properties
             .chain(&self.sensitive)
-            .for_each(|it| hash.consume(it));
+            .for_each(|it| hash.update(it));
     }
 }
 
@@ -200,7 +201,7 @@ impl ContractRules {
         .flatten()
     }
 
-    fn hash(&self, hash: &mut md5::Context) {
+    fn hash(&self, hash: &mut Md5) {
         for rule in self.rules() {
             let texts = [&rule.name]
                 .into_iter()
@@ -213,12 +214,12 @@ impl ContractRules {
                 .chain(&rule.expr)
                 .chain(&rule.on_success)
                 .chain(&rule.on_failure);
-            texts.for_each(|text| hash.consume(text));
+            texts.for_each(|text| hash.update(text));
             if rule.disabled {
-                hash.consume([1]);
+                hash.update([1]);
             }
         }
-        self.enable_at.iter().for_each(|it| hash.consume(it));
+        self.enable_at.iter().for_each(|it| hash.update(it));
     }
 }
 
@@ -239,12 +240,12 @@ impl SchemaFields {
     /// With the GUID that Confluent's clients compute (`Schema.updateHash`). Empty metadata and rules are none.
     pub(crate) fn into_stored(self) -> StoredSchema {
         let text = self.schema.unwrap_or_default();
-        let mut hash = md5::Context::new();
-        hash.consume(&text);
+        let mut hash = Md5::new();
+        hash.update(&text);
         for reference in &self.references {
-            hash.consume(&reference.name);
-            hash.consume(&reference.subject);
-            hash.consume(reference.version.to_be_bytes());
+            hash.update(&reference.name);
+            hash.update(&reference.subject);
+            hash.update(reference.version.to_be_bytes());
         }
         let (metadata, rules) = (
             self.metadata.unwrap_or_default(),
@@ -254,7 +255,7 @@ impl SchemaFields {
         rules.hash(&mut hash);
         let schema_type = self.schema_type.filter(|it| !it.is_empty());
         StoredSchema {
-            guid: Uuid::from_bytes(hash.finalize().0),
+            guid: Uuid::from_bytes(hash.finalize().into()),
             schema_type: schema_type.map_or_else(|| "AVRO".into(), |it| it.to_ascii_uppercase()),
             text,
             references: self.references,

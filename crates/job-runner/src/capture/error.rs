@@ -46,6 +46,10 @@ pub(crate) enum CaptureError {
         "the table refers to {0}, which is not below ottla.capture.url: keep all files of the table below {1}"
     )]
     OutsideStore(String, String),
+    #[error(
+        "the catalog keeps the table at {0}, which is in another kind of store than ottla.capture.url"
+    )]
+    Elsewhere(String),
     #[error("{0} is invalid: {1}")]
     InvalidFile(String, FileError),
     #[error("{0} does not exist")]

@@ -26,7 +26,8 @@ pub(super) struct TableFolder {
     pub(super) store: Store,
     /// As the table names the store, and as the settings do. Tables of release 0.2.0 have the second also for Azure.
     urls: [String; 2],
-    name: String,
+    /// The name of the table and a slash. It is empty if the table is the whole store.
+    prefix: String,
 }
 
 /// The time in the name of a file that a capture has written.
@@ -54,12 +55,17 @@ impl TableFolder {
         TableFolder {
             store,
             urls: urls.map(str::to_owned),
-            name: name.to_owned(),
+            prefix: if name.is_empty() {
+                String::new()
+            } else {
+                format!("{name}/")
+            },
         }
     }
 
     pub(super) fn location(&self) -> String {
-        format!("{}/{}", self.urls[0], self.name)
+        let location = format!("{}/{}", self.urls[0], self.prefix);
+        location.trim_end_matches('/').to_owned()
     }
 
     pub(super) fn location_of(&self, path: &str) -> String {
@@ -71,7 +77,7 @@ impl TableFolder {
     }
 
     pub(super) fn key(&self, path: &str) -> String {
-        format!("{}/{path}", self.name)
+        format!("{}{path}", self.prefix)
     }
 
     /// The key of a location anywhere in the store. Another program may keep its files of the table in another folder.
@@ -87,10 +93,7 @@ impl TableFolder {
 
     /// The opposite of [`location_of`](Self::location_of).
     pub(super) fn path_of<'a>(&self, location: &'a str) -> Option<&'a str> {
-        self.key_of(location)
-            .ok()?
-            .strip_prefix(&self.name)?
-            .strip_prefix('/')
+        self.key_of(location).ok()?.strip_prefix(&self.prefix)
     }
 
     /// When a capture has begun the file at this location. Returns `None` for the files of other programs.

@@ -68,7 +68,7 @@ impl Maintenance {
         seen: &mut SeenTable,
     ) -> Result<(), CaptureError> {
         let (table, broker) = (&writer.table, &writer.job.runner.broker);
-        let _turn = writer.job.runner.captures.turns.acquire().await;
+        let place = table.take_place().await;
         writer.job.confirm_leadership().await?;
         let mut loaded = table.reload().await?;
         if self.is_check_due(table, seen) {
@@ -89,14 +89,17 @@ impl Maintenance {
         }
         if table
             .sweep_due_ms(&loaded)
-            .is_some_and(|it| it <= broker.clock.now_ms())
+            .is_none_or(|it| it > broker.clock.now_ms())
         {
-            let swept = Box::pin(table.sweep(loaded)).await;
-            self.note(1, table, swept.map(drop));
-            loaded = table.reload().await?;
-            table.update_hint().await?;
+            seen.look_at(table, &loaded);
+            return Ok(());
         }
-        seen.look_at(table, &loaded);
+        let unused = Box::pin(table.find_unused(loaded)).await;
+        seen.look_at(table, &table.reload().await?);
+        table.update_hint().await?;
+        drop(place);
+        let swept = async { table.delete_unused(unused?).await };
+        self.note(1, table, swept.await);
         Ok(())
     }
 
@@ -191,6 +194,7 @@ impl Writer<'_> {
         skipped: &mut Option<CaptureError>,
     ) -> Result<(Vec<LiveFile>, Option<DataFile>), CaptureError> {
         let captures = &self.job.runner.captures;
+        let _turn = captures.turns.acquire().await;
         let (mut used, mut counted) = (Vec::new(), CountedBytes::new(captures));
         let group_bytes = row_group_bytes(captures.turn_bytes);
         for file in files {

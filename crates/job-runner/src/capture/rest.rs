@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use ottla_config::CatalogSettings;
 use ottla_http_client::{
-    AuthorizationRequest, HeaderValue, Method, ask_authorization_server, is_encrypted, parse_url,
-    transfer_json,
+    AccessTokens, AwsError, AwsIdentity, AwsSource, OAuthClient, is_encrypted, parse_url,
+    region_for, transfer_with_headers, web_endpoint,
 };
 use ottla_iceberg::error::TableError;
 use ottla_iceberg::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
 use ottla_job_rules::function::frames::shortened;
+use ottla_security::destinations::parse_web_url;
 use ottla_security::tls::ClientConfig;
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -35,12 +37,12 @@ pub(crate) enum CatalogError {
     InvalidTable(serde_json::Error),
     #[error(transparent)]
     TooLarge(#[from] TableError),
-    #[error("the catalog has changed the columns of the new table")]
-    ChangedColumns,
+    #[error("the catalog returned HTTP status {0} for {1}: {2}")]
+    Denied(u16, String, String),
+    #[error("cannot sign the request to the catalog: {0}")]
+    Aws(#[from] AwsError),
     #[error("cannot get a token for the catalog: {0}")]
     NoToken(String),
-    #[error("the token for the catalog has invalid characters")]
-    InvalidToken,
     #[error("{0}")]
     Trust(String),
     #[error(
@@ -56,10 +58,18 @@ pub(super) struct RestCatalog {
 
 struct CatalogSession {
     tls: Option<Arc<ClientConfig>>,
-    authorization: Option<HeaderValue>,
+    credential: CatalogCredential,
     /// The URL of the namespaces.
     base: String,
     ends_at: Instant,
+}
+
+enum CatalogCredential {
+    None,
+    Token(String),
+    OAuth(Box<AccessTokens>),
+    /// With the name of the service.
+    Aws(Box<AwsIdentity>, String),
 }
 
 #[derive(Deserialize)]
@@ -73,12 +83,22 @@ fn encoded(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
+/// AWS has the message at the top level. Its later lines can repeat the request, with the session token.
+fn reason_in(body: &[u8]) -> String {
+    let body: Value = serde_json::from_slice(body).unwrap_or_default();
+    let reasons = [
+        &body["error"]["message"],
+        &body["message"],
+        &body["Message"],
+    ];
+    let reason = reasons
+        .into_iter()
+        .find_map(|it| it.as_str()?.lines().next());
+    shortened(reason.unwrap_or("it gave no reason"))
+}
+
 fn rejection((status, body): (u16, Vec<u8>)) -> CatalogError {
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let reason = body["error"]["message"]
-        .as_str()
-        .unwrap_or("it gave no reason");
-    CatalogError::Rejected(status, shortened(reason))
+    CatalogError::Rejected(status, reason_in(&body))
 }
 
 /// The URI for all further requests. The token must not leave an encrypted connection.
@@ -119,6 +139,19 @@ impl RestCatalog {
         }
     }
 
+    /// S3 Tables keeps each table in a bucket of its own, also behind the endpoint of AWS Glue.
+    pub(super) fn chooses_locations(&self) -> bool {
+        let CatalogSettings {
+            signing_name,
+            warehouse,
+            ..
+        } = &self.settings;
+        signing_name.as_ref().is_some_and(|it| it == "s3tables")
+            || warehouse
+                .as_ref()
+                .is_some_and(|it| it.contains(":s3tablescatalog/"))
+    }
+
     pub(super) async fn load(&self, name: &str) -> Result<Option<LoadedTable>, CatalogError> {
         table_in(
             self.call(&format!("{}/{name}", self.tables_path()), None)
@@ -134,10 +167,17 @@ impl RestCatalog {
         table: &TableMetadata,
     ) -> Result<Option<LoadedTable>, CatalogError> {
         // If this fails, the namespace exists, or the next request says what is wrong.
-        self.call("", Some(json!({"namespace": Vec::from_iter(self.settings.namespace.split('.')), "properties": {}}))).await?;
+        let namespace = json!({"namespace": Vec::from_iter(self.settings.namespace.split('.')), "properties": {}});
+        match self.call("", Some(namespace)).await {
+            Ok(_) | Err(CatalogError::Denied(..)) => {}
+            Err(error) => return Err(error),
+        }
         table_in(
-            self.call(&self.tables_path(), Some(table.creation_request(name)))
-                .await?,
+            self.call(
+                &self.tables_path(),
+                Some(table.creation_request(name, !self.chooses_locations())),
+            )
+            .await?,
             409,
         )
     }
@@ -174,10 +214,7 @@ impl RestCatalog {
             Arc::new(self.open_session().await?)
         };
         let response = session.send(&format!("{}{path}", session.base), body).await;
-        *self.session.lock() = response
-            .as_ref()
-            .is_ok_and(|it| ![401, 403, 419].contains(&it.0))
-            .then_some(session);
+        *self.session.lock() = response.is_ok().then_some(session);
         response
     }
 
@@ -185,19 +222,29 @@ impl RestCatalog {
         let settings = &self.settings;
         let mut session = CatalogSession {
             tls: None,
-            authorization: None,
+            credential: CatalogCredential::None,
             base: String::new(),
             ends_at: Instant::now() + Duration::from_secs(SESSION_SECONDS_MAX),
         };
         session.trust(settings, &settings.uri).await?;
         session.trust(settings, &settings.token_endpoint).await?;
-        match (&settings.token, &settings.credential) {
-            (Some(token), _) => session.authorization = Some(bearer(token.expose())?),
-            (None, Some(credential)) => {
-                session.request_token(settings, credential.expose()).await?
+        session.credential = match (
+            &settings.token,
+            &settings.credential,
+            &settings.signing_name,
+        ) {
+            (Some(token), ..) => {
+                CatalogCredential::Token(format!("Bearer {}", token.expose().trim()))
             }
-            (None, None) => {}
-        }
+            (None, Some(client), _) => {
+                CatalogCredential::OAuth(session.tokens(settings, client.expose())?.into())
+            }
+            (None, None, Some(service)) => {
+                let identity = AwsIdentity::new(AwsSource::Environment { profile: None }, None);
+                CatalogCredential::Aws(identity.into(), service.clone())
+            }
+            (None, None, None) => CatalogCredential::None,
+        };
         let query = settings
             .warehouse
             .as_ref()
@@ -223,11 +270,6 @@ impl RestCatalog {
     }
 }
 
-fn bearer(token: &str) -> Result<HeaderValue, CatalogError> {
-    HeaderValue::from_str(&format!("Bearer {}", token.trim()))
-        .map_err(|_| CatalogError::InvalidToken)
-}
-
 impl CatalogSession {
     /// Loads the CA certificates if this is the first URL that needs them.
     async fn trust(&mut self, settings: &CatalogSettings, url: &str) -> Result<(), CatalogError> {
@@ -241,76 +283,89 @@ impl CatalogSession {
         Ok(())
     }
 
-    /// The session ends halfway through the token's lifetime.
-    async fn request_token(
-        &mut self,
+    fn tokens(
+        &self,
         settings: &CatalogSettings,
         credential: &str,
-    ) -> Result<(), CatalogError> {
-        let failed = |why: &dyn std::fmt::Display| CatalogError::NoToken(why.to_string());
+    ) -> Result<AccessTokens, CatalogError> {
         let (id, secret) = credential.split_once(':').ok_or_else(|| {
-            failed(&"ottla.capture.catalog.credential must have the form ID:SECRET")
+            CatalogError::NoToken(
+                "ottla.capture.catalog.credential must have the form ID:SECRET".to_owned(),
+            )
         })?;
-        let form = format!(
-            "grant_type=client_credentials&client_id={}&client_secret={}&scope={}",
-            encoded(id),
-            encoded(secret),
-            encoded(&settings.scope)
-        );
-        let (url, request) = (
-            parse_url(&settings.token_endpoint).map_err(|it| failed(&it))?,
-            AuthorizationRequest {
-                authorization: None,
-                form: Some(form),
-            },
-        );
-        let response = ask_authorization_server(&url, request, self.tls.as_ref())
-            .await
-            .map_err(|it| failed(&it))?;
-        let response: Value = serde_json::from_slice(&response).unwrap_or_default();
-        self.authorization =
-            Some(bearer(response["access_token"].as_str().ok_or_else(
-                || failed(&"the response has no access token"),
-            )?)?);
-        self.ends_at = Instant::now()
-            + Duration::from_secs(
-                response["expires_in"]
-                    .as_u64()
-                    .map_or(SESSION_SECONDS_MAX, |it| SESSION_SECONDS_MAX.min(it / 2)),
-            );
-        Ok(())
+        let client = OAuthClient {
+            id,
+            secret,
+            scope: Some(&*settings.scope).filter(|it| !it.is_empty()),
+            parameters: settings.token_parameters.as_deref(),
+        };
+        let url = parse_url(&settings.token_endpoint)
+            .map_err(|it| CatalogError::NoToken(it.to_string()))?;
+        Ok(AccessTokens::new(
+            web_endpoint(url, self.tls.clone()),
+            &client,
+        ))
+    }
+
+    /// Returns the headers that authenticate a request, and names their credential for messages.
+    async fn authenticate(
+        &self,
+        url: &str,
+        body: Option<&str>,
+    ) -> Result<(Vec<(String, String)>, String), CatalogError> {
+        let (authorization, name) = match &self.credential {
+            CatalogCredential::None => (None, "a request without credentials"),
+            CatalogCredential::Token(token) => (Some(token.clone()), "ottla.capture.catalog.token"),
+            CatalogCredential::OAuth(tokens) => {
+                let token = tokens.authorization().await.map_err(|it| {
+                    CatalogError::NoToken(format!("{it}: check ottla.capture.catalog.credential"))
+                });
+                (
+                    Some(token?),
+                    "the token of ottla.capture.catalog.credential",
+                )
+            }
+            CatalogCredential::Aws(identity, service) => {
+                let url = parse_web_url(url).map_err(CatalogError::Request)?;
+                let region = region_for(url.host_str().unwrap_or_default()).await?;
+                let request = (if body.is_some() { "POST" } else { "GET" }, &url);
+                let signing = identity.sign(&region, |it| {
+                    let name = format!("the AWS credentials of {}", it.credentials.origin);
+                    (
+                        it.headers(service, request, body.unwrap_or_default().as_bytes()),
+                        name,
+                    )
+                });
+                return Ok(signing.boxed().await?);
+            }
+        };
+        let header = authorization.map(|it| ("authorization".to_owned(), it));
+        Ok((Vec::from_iter(header), name.to_owned()))
     }
 
     async fn send(&self, url: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), CatalogError> {
-        let (failed, mut response) = (
-            |why: &dyn std::fmt::Display| CatalogError::Request(why.to_string()),
-            Vec::new(),
-        );
-        let (method, url) = (
-            if body.is_some() {
-                Method::POST
-            } else {
-                Method::GET
-            },
-            parse_url(url).map_err(|it| failed(&it))?,
-        );
+        let failed = |why: &dyn std::fmt::Display| CatalogError::Request(why.to_string());
+        let (body, mut response) = (body.map(|it| it.to_string()), Vec::new());
+        let (headers, credential) = self.authenticate(url, body.as_deref()).await?;
+        let url = parse_url(url).map_err(|it| failed(&it))?;
         let take = |_, piece: &[u8]| {
             response.extend_from_slice(piece);
             response.len() <= METADATA_BYTES_MAX
         };
-        let sending = transfer_json(
-            (method, &url),
-            self.authorization.as_ref(),
-            body.map(|it| it.to_string()),
-            self.tls.as_ref(),
-            take,
-        );
+        let sending = transfer_with_headers(&url, headers, body, self.tls.as_ref(), take);
         let status = timeout(REQUEST_TIME_MAX, sending)
             .await
             .map_err(|_| failed(&"it does not respond"))?
             .map_err(|it| failed(&it))?;
         check_size(&response)?;
-        Ok((status.as_u16(), response))
+        match status.as_u16() {
+            status @ (401 | 403 | 419) => Err(CatalogError::Denied(
+                status,
+                credential,
+                reason_in(&response),
+            )),
+            status => Ok((status, response)),
+        }
     }
 }
 

@@ -78,7 +78,7 @@ impl Writer<'_> {
     }
 
     pub(super) async fn round(&self) -> Result<SeenTable, CaptureError> {
-        let _turn = self.job.runner.captures.turns.acquire().await;
+        let _place = self.table.take_place().await;
         // A former leader would only make its successor start over.
         self.job.confirm_leadership().await?;
         let table = Box::pin(self.open()).await?;
@@ -135,6 +135,9 @@ impl Writer<'_> {
             Some(table) => table,
             None => self.create(&source).await?,
         };
+        if table.metadata.is_unnumbered() {
+            table = self.add_columns(table, self.first_columns().await?).await?;
+        }
         for _ in 0..ATTEMPTS_MAX {
             let (standing, mut position) = (
                 table.metadata.standing(&source)?,
@@ -325,6 +328,7 @@ impl Writer<'_> {
             Ok(decoder) => decoder,
             Err(missing) => return self.add_columns(table, missing).await,
         };
+        let turn = self.job.runner.captures.turns.acquire().await;
         let mut captured = CapturedOffsets {
             begun_ms: self
                 .job
@@ -364,6 +368,7 @@ impl Writer<'_> {
             files.abandon().await;
             return Err(error);
         }
+        drop(turn);
         captured.ranges = left
             .into_iter()
             .map(|(it, range)| (it, base.offset(it)..range.start))

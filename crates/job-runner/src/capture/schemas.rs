@@ -89,7 +89,7 @@ impl Writer<'_> {
         for _ in 0..ATTEMPTS_MAX {
             let mut columns = table.metadata.columns()?;
             columns.bind_row(missing.0.as_ref())?;
-            if columns == table.metadata.columns()? {
+            if columns == table.metadata.columns()? && !table.metadata.is_unnumbered() {
                 return Ok(table);
             }
             let change = TableChange::of_columns(&table.metadata, columns)?;

@@ -29,10 +29,14 @@ use crate::service::JobRunner;
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 /// How many metadata files are read at once for others than the writers.
 const LOADS_MAX: usize = 4;
+/// For the writers that wait for a store or a catalog, beside those that have a turn.
+const SPARE_PLACES: usize = 7;
 const COMMIT_OUTCOMES: [&str; 3] = ["committed", "conflict", "failed"];
 
 pub(crate) struct Captures {
-    /// A writer has records or a table's metadata in memory only while it holds one.
+    /// A writer has a table's metadata in memory only while it holds one. The second are for the tables in the outside catalog.
+    pub(super) places: [Semaphore; 2],
+    /// A writer has records in memory only while it holds one, and it waits for no catalog then.
     pub(super) turns: Semaphore,
     turns_max: usize,
     /// The memory for one turn.
@@ -57,6 +61,7 @@ pub(crate) struct Captures {
 impl Captures {
     pub(crate) fn new(settings: &CaptureSettings) -> Captures {
         Captures {
+            places: [(); 2].map(|()| Semaphore::new(settings.threads + SPARE_PLACES)),
             turns: Semaphore::new(settings.threads),
             turns_max: settings.threads,
             turn_bytes: settings.memory_bytes / settings.threads,
@@ -125,6 +130,19 @@ pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, C
     Ok(TableFolder::new(store.clone(), [for_readers, url], name))
 }
 
+/// The folder at a location that the catalog has chosen. A catalog cannot make a broker write to its own disks.
+pub(super) fn folder_at(runner: &JobRunner, location: &str) -> Result<TableFolder, CaptureError> {
+    let own = runner.broker.config.jobs.capture.url.as_deref();
+    if own.and_then(|it| it.split(':').next()) != location.split(':').next() {
+        return Err(CaptureError::Elsewhere(location.to_owned()));
+    }
+    Ok(TableFolder::new(
+        runner.host.open_store(location)?,
+        [location; 2],
+        "",
+    ))
+}
+
 /// Memory that counts in `ottla_capture_buffer_bytes` until it is dropped.
 pub(super) struct CountedBytes<'a>(&'a Captures, usize);
 
@@ -166,8 +184,8 @@ pub(crate) async fn check(
         return Ok(());
     }
     let checking = async {
-        let _turn = runner.captures.loads.acquire().await;
-        let Some(loaded) = table.load().await? else {
+        let _place = table.take_place().await;
+        let Some(loaded) = table.load_anywhere().await? else {
             return table.check_room().await;
         };
         // With a restart, only the topic's name matters.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::{StreamExt, TryStreamExt, stream};
 use ottla_iceberg::change::TableChange;
 use ottla_platform::planted::PlantedBug;
 
@@ -11,6 +12,7 @@ use super::error::CaptureError;
 use super::folder::{DATA, MANIFESTS, time_in};
 use super::table::{LoadedTable, Table};
 
+const DELETIONS_AT_ONCE: usize = 16;
 const INTERVAL_MS_MAX: i64 = 86_400_000;
 /// A writer that takes longer for a commit has to start again. The simulator sweeps all the time.
 const WRITING_MS_MAX: i64 = if cfg!(ottla_sim) { 0 } else { 180_000 };
@@ -42,8 +44,11 @@ impl Table<'_> {
             .then(|| swept_ms.saturating_add(self.swept_age_ms() + self.sweep_interval_ms()))
     }
 
-    /// Returns the newest table. Nothing is deleted after an error.
-    pub(super) async fn sweep(&self, table: LoadedTable) -> Result<LoadedTable, CaptureError> {
+    /// Records the sweep in the table, and returns the keys of the files that can then be deleted.
+    pub(super) async fn find_unused(
+        &self,
+        table: LoadedTable,
+    ) -> Result<BTreeSet<String>, CaptureError> {
         let mut position = table.metadata.position()?;
         let limit_ms = self.runner.broker.clock.now_ms() - self.swept_age_ms();
         position.swept_before_ms = position.swept_before_ms.max(limit_ms);
@@ -52,7 +57,7 @@ impl Table<'_> {
             .await?
         {
             (table, true) => table,
-            (table, false) => return Ok(table),
+            (_, false) => return Ok(BTreeSet::new()),
         };
         let (mut unused, mut seen) = (BTreeSet::new(), BTreeSet::new());
         for directory in [DATA, MANIFESTS] {
@@ -79,9 +84,14 @@ impl Table<'_> {
                 }
             }
         }
-        for key in &unused {
-            self.folder.store.delete(key).await?;
-        }
+        Ok(unused)
+    }
+
+    pub(super) async fn delete_unused(&self, unused: BTreeSet<String>) -> Result<(), CaptureError> {
+        let deleting = stream::iter(&unused).map(Ok);
+        deleting
+            .try_for_each_concurrent(DELETIONS_AT_ONCE, |key| self.folder.store.delete(key))
+            .await?;
         if !unused.is_empty() {
             tracing::info!(
                 table = self.folder.location(),
@@ -89,6 +99,6 @@ impl Table<'_> {
                 "Deleted files that the table of a capture does not use"
             );
         }
-        Ok(table)
+        Ok(())
     }
 }

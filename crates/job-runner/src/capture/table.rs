@@ -8,10 +8,11 @@ use ottla_iceberg::view::StateView;
 use ottla_metadata::registry::RegistryState;
 use ottla_protocol::extensions::job_definition::CaptureDefinition;
 use ottla_protocol::extensions::jobs::TableStatus;
+use tokio::sync::SemaphorePermit;
 
 use super::error::CaptureError;
 use super::folder::TableFolder;
-use super::rest::{CatalogError, RestCatalog};
+use super::rest::RestCatalog;
 use super::schemas::key_schema_ids;
 use super::shared::folder_of;
 use crate::service::JobRunner;
@@ -113,7 +114,33 @@ impl<'a> Table<'a> {
         self.runner.captures.threads.run_for_metadata(work).await
     }
 
+    /// Limits how many tables are in memory. A slow catalog takes no place from the tables without one.
+    pub(super) async fn take_place(&self) -> Option<SemaphorePermit<'a>> {
+        self.runner.captures.places[usize::from(self.catalog.is_some())]
+            .acquire()
+            .await
+            .ok()
+    }
+
+    /// Fails with [`CaptureError::Elsewhere`] if the catalog has chosen another location than [`folder`](Self::folder).
     pub(super) async fn load(&self) -> Result<Option<LoadedTable>, CaptureError> {
+        let table = self.load_anywhere().await?;
+        match table
+            .as_ref()
+            .map(|it| it.metadata.location.trim_end_matches('/'))
+        {
+            Some(location) if self.is_placed_by_catalog() && location != self.folder.location() => {
+                Err(CaptureError::Elsewhere(location.to_owned()))
+            }
+            _ => Ok(table),
+        }
+    }
+
+    fn is_placed_by_catalog(&self) -> bool {
+        self.catalog.is_some_and(RestCatalog::chooses_locations)
+    }
+
+    pub(super) async fn load_anywhere(&self) -> Result<Option<LoadedTable>, CaptureError> {
         if let Some(catalog) = self.catalog {
             return Ok(catalog.load(self.name).await?);
         }
@@ -135,6 +162,7 @@ impl<'a> Table<'a> {
 
     pub(super) async fn check_room(&self) -> Result<(), CaptureError> {
         match self.catalog {
+            Some(_) if self.is_placed_by_catalog() => Ok(()),
             Some(_) => self.folder.list("").await.map(drop),
             None => self.folder.check_room().await,
         }
@@ -146,12 +174,8 @@ impl<'a> Table<'a> {
         let Some(catalog) = self.catalog else {
             return self.write_version(metadata, 1).await.map(drop);
         };
-        match catalog.create(self.name, &metadata).await? {
-            Some(created) if created.metadata.columns() != metadata.columns() => {
-                Err(CatalogError::ChangedColumns.into())
-            }
-            _ => Ok(()),
-        }
+        catalog.create(self.name, &metadata).await?;
+        Ok(())
     }
 
     /// Commits on the condition that the table is still `base`. Returns the newest table, and whether that is the result of this

@@ -11,8 +11,10 @@ use ottla_protocol::extensions::jobs::{ID_PREFIX, JobStatus};
 use tokio::time::{Instant, sleep};
 
 use super::error::CaptureError;
+use super::folder::TableFolder;
 use super::maintenance::Maintenance;
 use super::round::{SeenTable, Writer};
+use super::shared::folder_at;
 use super::table::Table;
 use crate::defined::DefinedSettings;
 use crate::instance::Instance;
@@ -29,6 +31,8 @@ struct Progress {
     /// Any change of them makes a commit due.
     configs: Arc<Configs>,
     seen: Option<SeenTable>,
+    /// It is set if the catalog has chosen the location.
+    folder: Option<TableFolder>,
     /// Otherwise, the table has to be loaded even if no record is pending.
     is_current: bool,
     maintenance: Maintenance,
@@ -49,11 +53,18 @@ pub(crate) async fn run(job: Instance) {
                     ..progress.status
                 },
                 seen: progress.seen,
+                folder: progress.folder,
                 maintenance: progress.maintenance,
                 ..Progress::default()
             };
         }
-        if let Err(error) = Box::pin(advance(&job, &settings, &mut progress)).await {
+        let advanced = match Box::pin(advance(&job, &settings, &mut progress)).await {
+            Err(CaptureError::Elsewhere(at)) => {
+                folder_at(&job.runner, &at).map(|it| progress.folder = Some(it))
+            }
+            advanced => advanced,
+        };
+        if let Err(error) = advanced {
             tracing::debug!(partition = %job.name, group = job.group, %error, "A capture has failed, and starts again");
             (progress.is_current, progress.due_at) = (
                 false,
@@ -131,7 +142,7 @@ async fn advance(
         return Ok(());
     };
     drop(image);
-    let writer = Writer {
+    let mut writer = Writer {
         job,
         principal,
         definition,
@@ -143,6 +154,9 @@ async fn advance(
             definition,
         )?,
     };
+    if let Some(folder) = &progress.folder {
+        writer.table.folder = folder.clone();
+    }
     let mut pending = pending_records(&writer, progress.seen.as_ref()).await?;
     if settings.is_paused {
         progress.status.pending_records = pending;

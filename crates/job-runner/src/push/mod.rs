@@ -2,11 +2,10 @@
 //! partitions that it leads.
 //!
 //! - `task` follows the configs and the leadership, and reports the status.
-//! - `target` has the endpoint and the secrets, and sends one request. `oauth` gets its access tokens.
+//! - `target` has the endpoint and the secrets, and sends one request.
 //! - `prepare` applies the filter, and builds the request for a record.
 //! - `session` acquires and acknowledges records while the requests run.
 
-mod oauth;
 mod prepare;
 mod session;
 mod target;

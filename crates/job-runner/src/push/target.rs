@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_broker_state::context::BrokerContext;
-use ottla_http_client::HttpError;
+use ottla_http_client::{AccessTokens, Endpoint, HttpError, OAuthClient};
 use ottla_job_rules::push::request::{PushOutcome, RequestHeaders, parse_headers};
-use ottla_job_rules::push::token::token_requests;
 use ottla_metadata::image::Configs;
 use ottla_protocol::extensions::job_definition::{
     PUSH_CLIENT_SECRET, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition,
@@ -16,15 +15,13 @@ use ottla_protocol::extensions::job_definition::{
 use ottla_security::destinations::parse_web_url;
 use ottla_security::webhooks::SigningKey;
 
-use super::oauth::AccessTokens;
 use super::prepare::parse_filter;
-use crate::host::PushEndpoint;
 use crate::service::JobRunner;
 use crate::trust::load_trust;
 
 pub(super) struct PushTarget {
     pub(super) definition: PushDefinition,
-    endpoint: PushEndpoint,
+    endpoint: Endpoint,
     keys: Vec<SigningKey>,
     headers: RequestHeaders,
     tokens: Option<AccessTokens>,
@@ -110,7 +107,7 @@ async fn open_endpoint(
     runner: &JobRunner,
     url: &str,
     timeout: Duration,
-) -> Result<PushEndpoint, String> {
+) -> Result<Endpoint, String> {
     let limits = &runner.broker.config.jobs;
     let destination = limits.allowed_urls.check(parse_web_url(url)?)?;
     let mut tls = None;
@@ -142,10 +139,15 @@ impl PushTarget {
                 "the job has no OAuth client secret: set one with `ottla push update --oauth-secret-file`",
             )?;
             let endpoint = open_endpoint(runner, &client.token_url, timeout).await;
-            let requests = token_requests(&client.client_id, secret, client.scope.as_deref());
+            let client = OAuthClient {
+                id: &client.client_id,
+                secret,
+                scope: client.scope.as_deref(),
+                parameters: client.parameters.as_deref(),
+            };
             tokens = Some(AccessTokens::new(
                 endpoint.map_err(about_token_url)?,
-                requests,
+                &client,
             ));
         }
         let (keys, headers) = secrets(configs)?;

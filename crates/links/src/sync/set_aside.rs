@@ -313,14 +313,17 @@ async fn find_shared_end(
         .get(partition.partition as usize)
         .ok_or(LinkError::NoSuchPartition)?;
     let asked = [(in_source.clone(), epoch, described.leader_epoch)];
-    let mut found =
-        epoch_ends(source, described.leader.ok_or(LinkError::NoLeader)?, &asked).await?;
+    let found = epoch_ends(source, described.leader.ok_or(LinkError::NoLeader)?, &asked).await?;
     let epoch_end = found
+        .unwrap_or_default()
         .remove(&in_source)
         .unwrap_or(Err(ErrorCode::UnknownServerError));
     let shared = shared_end(end, Some(epoch_end.map_err(cannot_read)?));
-    let differs =
-        last_batches_differ([(&round.here, &partition), (source, &in_source)], shared).await?;
+    let differs = last_batches_differ(
+        [(&round.here, &partition), (source, &in_source)],
+        (shared, true),
+    )
+    .await?;
     Ok(if differs { Offset::ZERO } else { shared })
 }
 

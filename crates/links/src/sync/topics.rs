@@ -43,6 +43,8 @@ struct TopicChanges {
     orphans: Vec<Arc<TopicImage>>,
     configs: ConfigChanges,
     skipped_mirrors: Vec<String>,
+    /// The source does not serve the request for them.
+    lacks_configs: bool,
 }
 
 /// Also finds the round's followed topics. An error means that the source cannot be read.
@@ -70,8 +72,13 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
     });
     for some in topics.chunks(TOPICS_AT_ONCE_MAX) {
         let names = Vec::from_iter(some.iter().map(|it| &*it.name));
-        let configs =
-            BTreeMap::from_iter(source.admin().describe_topic_configs(&names, &[]).await?);
+        let configs = match source.admin().describe_topic_configs(&names, &[]).await {
+            Err(error) if error.is_unsupported() => {
+                changes.lacks_configs = true;
+                BTreeMap::from_iter(names.iter().map(|it| ((*it).to_owned(), Vec::new())))
+            }
+            configs => BTreeMap::from_iter(configs?),
+        };
         for topic in some {
             let (name, mirror) = (
                 format!("{}{}", link.prefix, topic.name),
@@ -108,6 +115,11 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
     }
     round.report.leads_shared_topics = changes.has_writable;
     changes.configs.add_notes(round);
+    let note = "the source does not describe the configs of its topics, so the mirrors have this cluster's defaults";
+    round
+        .report
+        .notes
+        .extend(changes.lacks_configs.then(|| note.to_owned()));
     if !changes.skipped_mirrors.is_empty() {
         let names = Vec::from_iter(
             changes
@@ -278,7 +290,9 @@ impl TopicChanges {
                 round
                     .followed
                     .insert(Arc::clone(&topic.name), Arc::clone(topic));
-                self.configs.update(round, here, configs);
+                if !self.lacks_configs {
+                    self.configs.update(round, here, configs);
+                }
                 let grown = NewPartitions {
                     topic: name,
                     total: partitions,

@@ -6,9 +6,10 @@ use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, FLUSH, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_IMMUTABLE,
     FUNCTION_KEY_MESSAGE, FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC,
     FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID,
-    PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_PREVIOUS_SECRET,
-    PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT,
-    PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
+    PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_OAUTH_PARAMETERS,
+    PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC,
+    PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS,
+    TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{MISSED, PAUSED, SKIP};
@@ -99,6 +100,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(PUSH_CLIENT_ID, "The client ID with which the brokers request OAuth access tokens."),
     secret(PUSH_CLIENT_SECRET, "The secret of that client. It is removed when the URL of the endpoint or of the token \
         endpoint changes."),
+    text(PUSH_OAUTH_PARAMETERS, "Further parameters of the request for a token, such as audience=NAME or resource=URL, \
+        separated by &."),
     text(PUSH_SCOPE, "The scope of the access tokens."),
     text(PUSH_TOKEN_URL, "The OAuth token endpoint. Each request then has an access token from the client credentials \
         grant. The broker setting ottla.push.allowed.urls must allow the URL."),

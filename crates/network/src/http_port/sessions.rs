@@ -54,21 +54,22 @@ impl HttpSignIn {
         }
     }
 
-    /// Returns the user and the groups that a listener with OAUTHBEARER finds in the access token.
+    /// Returns the user and the groups that the tokens name, by the rules of the provider's listener.
     pub async fn claims_of_tokens(
         &self,
         answered: (&PendingSignIn, &IssuedTokens),
         settings: &OpenIdSettings,
         now_ms: i64,
     ) -> Result<SessionClaims, OpenIdError> {
-        let mut verified = Err(OpenIdError::AccessToken(TokenError::NoKeys));
-        for verifier in &self.token_verifiers {
-            verified = verifier.verify_sign_in(answered, settings).await;
-            if !matches!(verified, Err(OpenIdError::AccessToken(_))) {
-                break;
-            }
-        }
-        let token = verified?;
+        let all = &self.token_verifiers;
+        let verifier = all
+            .iter()
+            .find(|it| it.accepts_issuer(&settings.issuer))
+            .or(all.first());
+        let verifier = verifier.ok_or(TokenError::NoKeys)?;
+        let token = verifier
+            .verify_sign_in(answered, settings, &*self.users)
+            .await?;
         let Principal { kind, name } = Principal::user(token.subject.clone());
         Ok(SessionClaims {
             user: token.subject,

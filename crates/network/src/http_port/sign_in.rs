@@ -170,7 +170,7 @@ impl HttpSignIn {
         let mut why =
             "no listener of this broker accepts signed access tokens (OAUTHBEARER)".to_owned();
         for verifier in &self.token_verifiers {
-            match verifier.verify(token).await {
+            match verifier.verify(token, &*self.users).await {
                 Ok(token) => {
                     let peer = http_peer(address, Principal::user(token.subject));
                     peer.groups.set(token.groups);

@@ -301,7 +301,7 @@ impl SaslExchange {
         let message = BearerMessage::read(message).map_err(reject)?;
         let verifier = self.listener.tokens.as_ref();
         let verifier = verifier.ok_or_else(|| reject(ServerError::UnexpectedMessage))?;
-        let token = match verifier.verify(&message.token).await {
+        let token = match verifier.verify(&message.token, &*self.listener.users).await {
             Ok(token) => token,
             // The connection is closed without an answer, so that the client tries again.
             Err(why @ TokenError::NoKeys) => return Err(reject(ServerError::Token(why))),

@@ -44,6 +44,7 @@ pub const PUSH_TOKEN_URL: &str = "ottla.push.oauth.token.url";
 pub const PUSH_CLIENT_ID: &str = "ottla.push.oauth.client.id";
 pub const PUSH_CLIENT_SECRET: &str = "ottla.push.oauth.client.secret";
 pub const PUSH_SCOPE: &str = "ottla.push.oauth.scope";
+pub const PUSH_OAUTH_PARAMETERS: &str = "ottla.push.oauth.parameters";
 
 pub const CAPTURE_PREFIX: &str = "ottla.capture.";
 pub const CAPTURE_TOPIC: &str = "ottla.capture.topic";
@@ -139,6 +140,7 @@ pub struct OAuthClient {
     pub token_url: String,
     pub client_id: String,
     pub scope: Option<String>,
+    pub parameters: Option<String>,
 }
 
 /// How a job reads a key or a value.
@@ -282,6 +284,7 @@ fn parse_push(configs: &Configs) -> Result<PushDefinition, String> {
             token_url: required(configs, PUSH_TOKEN_URL)?.to_owned(),
             client_id: required(configs, PUSH_CLIENT_ID)?.to_owned(),
             scope: text(configs, PUSH_SCOPE).map(str::to_owned),
+            parameters: text(configs, PUSH_OAUTH_PARAMETERS).map(str::to_owned),
         })
     };
     let has_oauth = configs.keys().any(|it| it.starts_with(PUSH_OAUTH_PREFIX));

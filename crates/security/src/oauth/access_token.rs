@@ -92,6 +92,21 @@ impl AccessToken {
             return Err(TokenError::Issuer);
         }
         check_scope(claims, rules)?;
+        AccessToken::named_in(claims, rules, expires.saturating_sub(now))
+    }
+
+    /// The user and the groups in the claims of a valid token.
+    pub(super) fn named_in(
+        claims: &Claims,
+        rules: &TokenRules,
+        lifetime: Duration,
+    ) -> Result<AccessToken, TokenError> {
+        // Anybody can claim an address that the provider has not verified.
+        let verified = claims.get("email_verified");
+        if rules.subject_claim == "email" && verified.is_some_and(|it| it == false || it == "false")
+        {
+            return Err(TokenError::UnverifiedEmail);
+        }
         let subject = claims.get(&rules.subject_claim).and_then(Value::as_str);
         let subject = subject.filter(|subject| !subject.trim().is_empty());
         let subject = subject.ok_or_else(|| TokenError::Claim(rules.subject_claim.clone()))?;
@@ -100,7 +115,7 @@ impl AccessToken {
             subject: subject.to_owned(),
             lacks_groups_claim: groups.is_none(),
             groups: groups.unwrap_or_default(),
-            lifetime: expires.saturating_sub(now),
+            lifetime,
         })
     }
 }
@@ -129,7 +144,10 @@ fn check_audience(claims: &Claims, rules: &TokenRules) -> Result<(), TokenError>
 }
 
 /// `None` if the token lacks the claim that the rules name.
-fn groups(claims: &Claims, rules: &TokenRules) -> Result<Option<Vec<String>>, TokenError> {
+pub(super) fn groups(
+    claims: &Claims,
+    rules: &TokenRules,
+) -> Result<Option<Vec<String>>, TokenError> {
     let Some(claim) = &rules.groups_claim else {
         return Ok(Some(Vec::new()));
     };

@@ -2,6 +2,7 @@
 //!
 //! Brokers keep nothing between the two halves of a sign-in: the browser carries a sealed [`PendingSignIn`] in a cookie.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -11,9 +12,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::access_token::time;
-use super::signature::verified_claims;
-use super::{SigningKeys, TokenError, TokenRules};
+use super::access_token::{groups, time};
+use super::signature::{Claims, verified_claims};
+use super::{AccessToken, SigningKeys, TokenError, TokenRules};
 use crate::secret::Secret;
 use crate::session_token::{open, seal};
 use crate::tls::KeyMaterial;
@@ -35,6 +36,8 @@ pub struct OpenIdSettings {
     pub console_url: String,
     /// They are separated by spaces, and include `openid`.
     pub scopes: String,
+    /// Further ones for the authentication request, in the form `NAME=VALUE&NAME=VALUE`.
+    pub parameters: String,
     pub session_ms: i64,
     /// The CAs of the provider's certificate; `None` for those that the operating system trusts.
     pub trust_store: Option<KeyMaterial>,
@@ -93,8 +96,10 @@ pub enum OpenIdError {
     Nonce,
     #[error("the ID token is not valid: {0}")]
     IdToken(#[from] TokenError),
-    #[error("the access token is not accepted by the OAUTHBEARER listener: {0}")]
+    #[error("the access token is not valid: {0}")]
     AccessToken(TokenError),
+    #[error(transparent)]
+    User(TokenError),
 }
 
 impl OpenIdSettings {
@@ -229,17 +234,41 @@ impl PendingSignIn {
         ]
     }
 
-    /// Validates an ID token (section 3.1.3.7). `rules` are those of the listener, whose audiences are trusted too.
+    /// Returns the user that the ID token names, by the `rules` of a listener.
+    ///
+    /// An access token can have any form. If it is one that the listener accepts, its name is used, so that the user is the same
+    /// as on the Kafka port. Groups count from both tokens, so that no ACL that denies a group is missed.
     ///
     /// # Errors
-    /// The token is not the provider's answer to this sign-in.
-    pub fn verify_id_token(
+    /// The ID token is not the provider's answer to this sign-in, or a token does not list the user's groups.
+    pub fn signed_in_user(
+        &self,
+        tokens: &IssuedTokens,
+        (keys, rules): (&SigningKeys, &TokenRules),
+        settings: &OpenIdSettings,
+        now: Duration,
+    ) -> Result<AccessToken, OpenIdError> {
+        let id = self.verify_id_token(&tokens.id_token, (keys, rules), settings, now)?;
+        let access = verified_claims(tokens.access_token.expose(), keys).unwrap_or_default();
+        let lists = [
+            groups(&id, rules)?,
+            groups(&access, rules).map_err(OpenIdError::AccessToken)?,
+        ];
+        let mut user = AccessToken::verify(&tokens.access_token, keys, rules, now)
+            .or_else(|_| AccessToken::named_in(&id, rules, Duration::ZERO))?;
+        user.lacks_groups_claim = lists.iter().all(Option::is_none);
+        user.groups = Vec::from_iter(BTreeSet::from_iter(lists.into_iter().flatten().flatten()));
+        Ok(user)
+    }
+
+    /// Follows section 3.1.3.7. The audiences of the listener are trusted too.
+    fn verify_id_token(
         &self,
         token: &Secret,
         (keys, rules): (&SigningKeys, &TokenRules),
         settings: &OpenIdSettings,
         now: Duration,
-    ) -> Result<(), OpenIdError> {
+    ) -> Result<Claims, OpenIdError> {
         let claims = verified_claims(token.expose(), keys)?;
         let text = |name: &str| claims.get(name).and_then(Value::as_str);
         let missing = |name: &str| TokenError::Claim(name.to_owned());
@@ -271,8 +300,10 @@ impl PendingSignIn {
             Err(TokenError::Expired.into())
         } else if now.saturating_add(rules.clock_skew) < valid_from {
             Err(TokenError::NotYetValid.into())
+        } else if text("sub").is_none() {
+            Err(missing("sub").into())
         } else {
-            text("sub").map(drop).ok_or_else(|| missing("sub").into())
+            Ok(claims)
         }
     }
 }
@@ -321,6 +352,7 @@ mod tests {
             client_secret: None,
             console_url: "https://console.example".to_owned(),
             scopes: "openid".to_owned(),
+            parameters: String::new(),
             session_ms: 1,
             trust_store: None,
         }
@@ -383,12 +415,14 @@ mod tests {
             claims[name] = value;
             let verify = |signer: &TokenIssuer| {
                 let token = signer.sign(0, Some("first"), &claims);
-                pending.verify_id_token(
-                    &token,
-                    (&issuer.keys(), &rules()),
-                    &settings(),
-                    Duration::from_secs(NOW),
-                )
+                pending
+                    .verify_id_token(
+                        &token,
+                        (&issuer.keys(), &rules()),
+                        &settings(),
+                        Duration::from_secs(NOW),
+                    )
+                    .map(drop)
             };
             assert_eq!(verify(&issuer), expected, "{claims}");
             assert_eq!(

@@ -29,6 +29,13 @@ pub enum TokenError {
          that the identity provider puts into tokens, for example to those that are assigned to the application"
     )]
     GroupsElsewhere(String),
+    #[error("the identity provider has not verified the e-mail address that names the user")]
+    UnverifiedEmail,
+    #[error(
+        "the token names {0:?}, who has a password or stands for anonymous clients: delete that user, or name users by \
+         another claim in sasl.oauthbearer.sub.claim.name"
+    )]
+    ReservedName(String),
     #[error("the token lacks the scope `{0}`")]
     Scope(String),
     #[error("the token has expired")]

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use ottla_http_client::Endpoint;
 use ottla_http_client::{HttpError, WebhookResponse};
 use ottla_job_rules::function::frames::{
     FunctionResult, RecordOutcome, ResultPart, WorkerBatch, frame, outcomes_frame,
 };
-use ottla_job_runner::{JobHost, PushEndpoint};
+use ottla_job_runner::JobHost;
 use ottla_platform::child::{ChildEnd, ChildPipes};
 use ottla_security::destinations::Destination;
 use ottla_security::tls::ClientConfig;
@@ -56,7 +57,7 @@ impl JobHost for SimulatedHost {
         _: Destination,
         _: Duration,
         _: Option<&ClientConfig>,
-    ) -> Result<PushEndpoint, HttpError> {
+    ) -> Result<Endpoint, HttpError> {
         Ok(Arc::new(|_, body| respond(value_in(&body)).boxed()))
     }
 }

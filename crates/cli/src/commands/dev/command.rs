@@ -83,21 +83,22 @@ impl DevArgs {
         let count = self.brokers.unwrap_or(if self.temporary { 1 } else { 3 });
         self.check_replicas(count)?;
         self.check_topics_are_defined_once()?;
+        // Otherwise the brokers apply the files themselves, which needs no credentials.
+        let has_schemas = apply::defines_schemas(&self.files())?;
+        let settings = self.settings(if has_schemas { &[] } else { &self.apply });
         if self.temporary {
             let options = TemporaryOptions {
                 brokers: count.into(),
-                settings: self.settings(&[]),
-                files: self.apply,
+                settings,
+                files: if has_schemas { self.apply } else { Vec::new() },
                 reads_commands: self.control,
             };
             return options.run(&mut signals).await;
         }
-        // Otherwise the brokers apply the files themselves, which needs no credentials.
-        let has_schemas = apply::defines_schemas(&self.files())?;
         let plan = ClusterPlan {
             data: self.data.clone(),
             ports: Vec::from_iter((0..count).map(|it| self.ports(it))),
-            settings: self.settings(if has_schemas { &[] } else { &self.apply }),
+            settings,
             hidden_variables: Vec::new(),
             peer_secret: ottla_config::generate_peer_secret(),
         };

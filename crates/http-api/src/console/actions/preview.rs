@@ -5,6 +5,7 @@
 
 use hyper::StatusCode;
 use maud::{Markup, html};
+use md5::{Digest, Md5};
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::NodeId;
 
@@ -74,5 +75,5 @@ pub(in crate::console) fn outdated() -> PageError {
 }
 
 fn digest(basis: &str) -> String {
-    format!("{:x}", md5::compute(basis))
+    hex::encode(Md5::digest(basis))
 }

@@ -64,7 +64,7 @@ const NAME_LENGTH_MAX: usize = 64;
 const BUFFER_BYTES_DEFAULT: u64 = 64 << 20;
 const BUFFER_BYTES_MIN: u64 = 1 << 20;
 /// The client settings that can be shown. All others count as secrets.
-const PUBLIC_CLIENT_SETTINGS: [&str; 11] = [
+const PUBLIC_CLIENT_SETTINGS: [&str; 14] = [
     "security.protocol",
     "enable.ssl.certificate.verification",
     "ssl.enabled.protocols",
@@ -72,6 +72,9 @@ const PUBLIC_CLIENT_SETTINGS: [&str; 11] = [
     "ssl.endpoint.identification.algorithm",
     "ssl.keystore.type",
     "ssl.truststore.type",
+    "sasl.client.callback.handler.class",
+    "sasl.login.callback.handler.class",
+    "sasl.oauthbearer.token.endpoint.parameters",
     "sasl.mechanism",
     "sasl.mechanisms",
     "sasl.oauthbearer.scope",
