@@ -269,6 +269,11 @@ impl ClientError {
             ClientError::Connection { error, .. } => {
                 matches!(error, ConnectionError::Unsupported { .. })
             }
+            ClientError::NoBroker(failures) => {
+                let is_unsupported =
+                    |it: &(_, _)| matches!(it.1, ConnectionError::Unsupported { .. });
+                !failures.is_empty() && failures.iter().all(is_unsupported)
+            }
             error => error.code() == Some(ErrorCode::UnsupportedVersion),
         }
     }

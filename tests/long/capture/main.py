@@ -2,6 +2,7 @@
 
 import sys
 
+import catalogs
 import changes
 import figures
 import files
@@ -25,6 +26,9 @@ CASES = [
     readers.released_table,
     spark.own_catalog,
     spark.outside_catalog,
+    catalogs.nessie,
+    catalogs.s3_tables,
+    catalogs.slow_store,
     figures.speed,
     figures.memory,
     figures.producers,

@@ -94,7 +94,8 @@ fn permissions() {
         .expect_error_text("requires the READ permission");
 }
 
-/// An Iceberg REST catalog with one table. It accepts only the token that it has issued last.
+/// An Iceberg REST catalog with one table, which numbers the columns in its own way. It accepts only the token that it has issued
+/// last.
 #[derive(Default)]
 struct TestCatalog {
     is_client_known: bool,
@@ -112,8 +113,7 @@ impl TestCatalog {
             .replace("/hook/v1", "")
             .replace(" HTTP/1.1", "");
         if line == "POST /oauth/tokens" {
-            let form =
-                "grant_type=client_credentials&client_id=broker&client_secret=a%26b%3Ac&scope=all";
+            let form = "grant_type=client_credentials&scope=all&audience=lake&client_id=broker&client_secret=a%26b%3Ac";
             if !self.is_client_known || request.body != form {
                 return (401, json!({"error": "invalid_client"}));
             }
@@ -137,6 +137,9 @@ impl TestCatalog {
                 );
                 let mut table = json!(TableMetadata::new(identity, TimePartitioning::Day, 0));
                 table["properties"] = body["properties"].clone();
+                assert_eq!(body["stage-create"], false);
+                table["last-column-id"] = json!(renumber(&mut table["schemas"][0], 20));
+                table["partition-specs"][0]["fields"][0]["source-id"] = json!(23);
                 self.table = Some(table);
             }
             "POST /p/namespaces/ottla/tables/c" => {
@@ -155,6 +158,20 @@ impl TestCatalog {
             None => error(404, "there is no such table"),
         }
     }
+}
+
+/// Numbers depth first, as Nessie does. Returns the last ID.
+fn renumber(column_type: &mut Value, mut last: u64) -> u64 {
+    if let Some(id) = column_type.get_mut("element-id") {
+        *id = json!(last + 1);
+        return renumber(&mut column_type["element"], last + 1);
+    }
+    let fields = column_type.get_mut("fields").and_then(Value::as_array_mut);
+    for field in fields.into_iter().flatten() {
+        field["id"] = json!(last + 1);
+        last = renumber(&mut field["type"], last + 1);
+    }
+    last
 }
 
 fn update(table: &mut Value, update: &Value) {
@@ -201,6 +218,7 @@ fn outside_catalog() {
         ("ottla.capture.catalog.warehouse", "lake"),
         ("ottla.capture.catalog.credential", "broker:a&b:c"),
         ("ottla.capture.catalog.scope", "all"),
+        ("ottla.capture.catalog.oauth2.parameters", "audience=lake"),
     ]);
     let (create, state) = (
         "capture create c --topic in --catalog --every 100ms",
@@ -248,6 +266,18 @@ fn outside_catalog() {
     *list = json!(format!("file:{}", elsewhere.display()));
     drop(changing);
     capture_record(&broker, 6);
+
+    // It gives the name of one column to another.
+    let mut changing = state();
+    let columns = &mut changing.table.as_mut().unwrap()["schemas"][0]["fields"];
+    assert!(!columns.to_string().contains("_2\""), "{columns}");
+    (columns[5]["name"], columns[8]["name"]) = (json!("_raw"), json!("_tombstone"));
+    drop(changing);
+    broker.feed("7");
+    broker.expect_job(
+        "c",
+        "_tombstone is not the one that the capture has created",
+    );
 }
 
 /// Writes a record, and checks that the table then has this many rows.

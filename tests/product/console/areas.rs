@@ -188,30 +188,70 @@ pub(crate) fn behind_proxy() {
     unshare.within(SCRIPT_MAX).succeed();
 }
 
-/// The script is the identity provider. `cargo xtask ecosystem keycloak` uses a real one.
-pub(crate) fn single_sign_on() {
-    let [provider, console] =
-        [(); 2].map(|()| format!("127.0.0.1:{}", ottla_tests::ports::free_port()));
+/// Also returns the URL of the issuer, which has this path.
+fn with_provider(path: &str) -> (BrokerSettings, String) {
+    let [provider, console] = [(); 2].map(|()| ottla_tests::ports::free_port());
+    let issuer = format!("http://127.0.0.1:{provider}{path}");
     let settings = secured()
         .with_listener("SASL_PLAINTEXT")
         .with("sasl.enabled.mechanisms", "OAUTHBEARER")
         .with(
             "sasl.oauthbearer.jwks.endpoint.url",
-            &format!("http://{provider}/keys"),
+            &format!("http://127.0.0.1:{provider}/keys"),
         )
         .with("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "200")
-        .with(
-            "sasl.oauthbearer.expected.issuer",
-            &format!("http://{provider}"),
-        )
+        .with("sasl.oauthbearer.expected.issuer", &issuer)
         .with("sasl.oauthbearer.expected.audience", "kafka")
         .with("ottla.sasl.oauthbearer.groups.claim.name", "groups")
-        .with("ottla.http.address", &console)
-        .with(
-            "ottla.console.url",
-            &format!("http://{}", console.replace("127.0.0.1", "localhost")),
-        )
-        .with("ottla.console.oidc.client.id", "console")
+        .with("ottla.http.address", &format!("127.0.0.1:{console}"))
+        .with("ottla.console.url", &format!("http://localhost:{console}"))
+        .with("ottla.console.oidc.client.id", "console");
+    (settings, issuer)
+}
+
+/// The script is the identity provider. `cargo xtask ecosystem keycloak` uses a real one.
+pub(crate) fn single_sign_on() {
+    let settings = with_provider("")
+        .0
         .with("ottla.console.oidc.client.secret", "a secret+");
     browse("single_sign_on", &[&start(settings)]);
+}
+
+pub(crate) fn providers() {
+    let (claim, audience) = (
+        "sasl.oauthbearer.sub.claim.name",
+        "sasl.oauthbearer.expected.audience",
+    );
+    let scopes = "ottla.console.oidc.scopes";
+    let groups = (
+        "ottla.sasl.oauthbearer.groups.claim.name",
+        "https://example.com/groups",
+    );
+    for (name, path, own) in [
+        (
+            "entra",
+            "/tenant/v2.0",
+            [(claim, "oid"), (audience, "console")],
+        ),
+        (
+            "okta",
+            "/oauth2/default",
+            [(scopes, "profile,groups"), (audience, "api://default")],
+        ),
+        (
+            "auth0",
+            "/",
+            [("ottla.console.oidc.parameters", "audience=kafka"), groups],
+        ),
+        ("google", "", [(claim, "email"), (scopes, "email")]),
+    ] {
+        let (settings, issuer) = with_provider(path);
+        let settings = settings.with("ottla.console.oidc.client.secret", "s");
+        let settings = own.iter().fold(settings, |all, it| all.with(it.0, it.1));
+        browse_with(
+            "providers",
+            &[&start(settings)],
+            &format!("{name} {issuer}"),
+        );
+    }
 }

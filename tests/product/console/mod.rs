@@ -42,12 +42,14 @@ const IN_A_BROWSER: &[(&str, fn())] = &[
     ("tiered_records_are_found_followed_and_exported_when_the_leader_dies", areas::failover),
     ("a_cluster_without_users_needs_no_sign_in_on_its_machine", areas::no_users),
     ("single_sign_on_accepts_only_the_answer_to_its_own_request", areas::single_sign_on),
+    ("users_sign_in_and_out_with_the_habits_of_four_providers", areas::providers),
 ];
 
 #[rustfmt::skip]
 const WITHOUT_A_BROWSER: &[(&str, fn())] = &[
     ("a_session_ends_when_its_time_is_up", sessions::expiry),
     ("with_tls_the_cookie_is_bound_to_its_host", sessions::with_tls),
+    ("behind_a_proxy_with_tls_the_cookie_is_secure", sessions::behind_proxy),
     ("a_large_cluster_has_pages_of_a_hundred_rows", size::large_cluster),
 ];
 

@@ -66,3 +66,21 @@ pub(crate) fn with_tls() {
     );
     assert!(is_signed_in(&url, &cookie));
 }
+
+pub(crate) fn behind_proxy() {
+    let broker = start(secured().with("ottla.console.url", "https://kafka.example"));
+    let signing_in = Tool::program("curl")
+        .args([
+            "--silent",
+            "--include",
+            "--noproxy",
+            "*",
+            "--data",
+            "user=admin&password=secret",
+        ])
+        .arg(format!("{}/ui/sign-in", url(&broker)));
+    signing_in
+        .succeed()
+        .expect_text("__Host-ottla-")
+        .expect_text("; Secure;");
+}

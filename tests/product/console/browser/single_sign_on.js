@@ -95,6 +95,12 @@ scenario("a user with hundreds of groups keeps those that matter", async (visito
   assert.deepEqual(await visitor.page.locator("tbody a.name").allTextContents(), []);
 });
 
+scenario("the ID token names the user if the access token is for others, whose groups still count", async (visitor) => {
+  await signIn(visitor, { id: { sub: "bea" }, access: { aud: "other" } });
+  assert.equal(await visitor.text(".who"), "bea");
+  assert.match(await visitor.text(), /orders/);
+});
+
 scenario("a link cannot lead to another site afterwards", async (visitor) => {
   await signIn(visitor, {}, "/ui/sign-in?next=//other.example/ui/", "/ui/");
 });
@@ -108,7 +114,9 @@ scenario("a wrong state, nonce, issuer or audience fails", async (visitor) => {
     [{ id: { nonce: "other" } }, /nonce of another sign-in/],
     [{ id: { iss: "http://other.example" } }, /does not come from the issuer/],
     [{ id: { aud: "other" } }, /ID token is not for/],
-    [{ access: { aud: "other" } }, /sasl.oauthbearer.expected.audience/],
+    [{ access: { _claim_names: { groups: "src1" } } }, /does not list the user's groups/],
+    [{ access: { sub: "admin" } }, /who has a password/],
+    [{ access: { aud: "other" }, id: { sub: "ANONYMOUS" } }, /stands for anonymous clients/],
   ]) {
     await begin(visitor, wanted);
     await visitor.follow("Go on");

@@ -20,7 +20,6 @@ async function visit(page, [url, user, password]) {
   console.log(`sees ${(await page.locator('tbody a.name').allTextContents()).join(' ')}`);
 
   await page.getByRole('button', { name: 'Sign out' }).click();
-  await page.locator('#kc-logout').click();
   await page.waitForURL(`${url}/ui/sign-in*`);
   await page.goto(`${url}/ui/topics`);
   await singleSignOn();
