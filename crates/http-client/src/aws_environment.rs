@@ -21,6 +21,7 @@ const CONTAINER: [&str; 2] = [
     "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 ];
+const TOKEN_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
 
 type Profile = BTreeMap<String, String>;
 
@@ -89,6 +90,10 @@ impl AwsEnvironment {
             }),
             // The next source would be another identity than the user means.
             _ if name.is_some() || has_other_source => Err(AwsError::Profile(shown.to_owned())),
+            // The library would use the instance's role instead.
+            (None, Some(origin)) if set(&[CONTAINER[0], TOKEN_FILE]).is_none() => {
+                Err(AwsError::Missing(format!("{origin} needs {TOKEN_FILE}")))
+            }
             (None, Some(origin)) => self.of_library(origin).await,
             _ if variable("AWS_EC2_METADATA_DISABLED")
                 .is_some_and(|it| it.eq_ignore_ascii_case("true")) =>

@@ -70,6 +70,8 @@ pub fn example_of(data_type: &DataType, bytes_max: usize) -> String {
 }
 
 fn placeholder(data_type: &DataType) -> String {
+    // Only a table has this field.
+    let is_declared = |it: &&DataField| it.name != "_undeclared";
     let member = |field: &DataField| {
         let data_type = match (&field.union, &field.data_type) {
             (UnionRole::Union, DataType::Struct(branches)) => {
@@ -83,7 +85,7 @@ fn placeholder(data_type: &DataType) -> String {
         DataType::Struct(fields) if *data_type != DataType::empty_struct() => {
             return format!(
                 "{{{}}}",
-                Vec::from_iter(fields.iter().map(member)).join(",")
+                Vec::from_iter(fields.iter().filter(is_declared).map(member)).join(",")
             );
         }
         DataType::List(item) => return format!("[{}]", placeholder(item)),

@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import botocore.session
@@ -179,9 +180,10 @@ def slow_store(lab: Lab) -> None:
         site.ottla(f"capture flush {name}")
     store = botocore.session.get_session().create_client("s3", "us-east-1", endpoint_url=f"http://127.0.0.1:{MINIO}", aws_access_key_id=KEY, aws_secret_access_key=KEY)
     site.ottla("job pause swept")
-    for number in range(2000):
-        store.put_object(Bucket="bucket", Key=f"tables/swept/data/1-{number:032x}.parquet")
-    lab.start([lab.program, "perf", "produce", "-b", lab.bootstrap, "--topic", "other", "--records", "10000", "--throughput", "20"], log=lab.directory / "load.log")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda it: store.put_object(Bucket="bucket", Key=f"tables/swept/data/1-{it:032x}.parquet"), range(2000)))
+    say("the store has 2,000 unused files")
+    lab.start([lab.program, "perf", "produce", "-b", lab.bootstrap, "--topic", "other", "--records", "10000", "--rate", "20"], log=lab.directory / "load.log")
     until("the other capture commits", lambda: len(commits) > 6)
     site.ottla("produce swept --value 1")
     site.ottla("capture update swept --history 1s")

@@ -13,6 +13,8 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use serde_json::{Value, json};
 
 pub(crate) const CLIENT: &str = "ann";
+/// A token cannot name ann, who has a password.
+const SUBJECT: &str = "service-of-ann";
 pub(crate) const SECRET: &str = "secret of ann";
 pub(crate) const AUDIENCE: &str = "kafka";
 pub(crate) const ISSUER: &str = "https://login.example";
@@ -121,7 +123,7 @@ pub(crate) fn now() -> u64 {
 
 fn claims() -> Value {
     json!({
-        "sub": CLIENT, "aud": AUDIENCE, "iss": ISSUER, "scope": "orders",
+        "sub": SUBJECT, "aud": AUDIENCE, "iss": ISSUER, "scope": "orders",
         "iat": now(), "exp": now() + 600,
     })
 }

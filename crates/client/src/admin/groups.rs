@@ -122,7 +122,8 @@ impl Admin<'_> {
         Ok(by_id.into_values().collect())
     }
 
-    async fn list_on(
+    /// The groups that one broker coordinates. It is asked only once.
+    pub async fn list_on(
         &self,
         node: NodeId,
         states: &[String],

@@ -254,8 +254,11 @@ impl PendingSignIn {
             groups(&id, rules)?,
             groups(&access, rules).map_err(OpenIdError::AccessToken)?,
         ];
-        let mut user = AccessToken::verify(&tokens.access_token, keys, rules, now)
-            .or_else(|_| AccessToken::named_in(&id, rules, Duration::ZERO))?;
+        let named = AccessToken::named_in(&id, rules, Duration::ZERO);
+        if named == Err(TokenError::UnverifiedEmail) {
+            return Err(TokenError::UnverifiedEmail.into());
+        }
+        let mut user = AccessToken::verify(&tokens.access_token, keys, rules, now).or(named)?;
         user.lacks_groups_claim = lists.iter().all(Option::is_none);
         user.groups = Vec::from_iter(BTreeSet::from_iter(lists.into_iter().flatten().flatten()));
         Ok(user)

@@ -16,6 +16,8 @@ scenario("pages say what is down, and show the rest", async (visitor) => {
   await visitor.follow("orders");
   await visitor.sees(async () => assert.match(await visitor.text(), /3 \(not in sync\)/));
   await visitor.look("topic-degraded");
+  await visitor.open("/ui/topics/single/messages");
+  assert.match(await visitor.text(), /1 partition cannot be searched: single-1 has no leader/);
   await visitor.goTo("Groups");
   await visitor.sees(async () => assert.equal((await visitor.rows())[0][1], "30"));
 });

@@ -172,6 +172,10 @@ scenario("the form of a record has an example of the schema, and its Protobuf me
   assert.deepEqual(Object.keys(JSON.parse(await visitor.field("Value").inputValue())), fields.map((it) => it[0]));
   await visitor.press("Produce");
   await visitor.page.locator(".record[open]").waitFor();
+  ottla("topic", "create", "json");
+  await registry("POST", "/subjects/json-value/versions", { schemaType: "JSON", schema: '{"type":"object","properties":{"id":{"type":"integer"}}}' });
+  await visitor.open("/ui/topics/json/produce");
+  assert.deepEqual(JSON.parse(await visitor.field("Value").inputValue()), { id: 0 });
   await visitor.open("/ui/topics/protobuf/produce");
   await visitor.choose("Message", "B");
   await visitor.fill("Value", '{"text": "second"}');

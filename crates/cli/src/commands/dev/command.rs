@@ -84,7 +84,12 @@ impl DevArgs {
         self.check_replicas(count)?;
         self.check_topics_are_defined_once()?;
         // Otherwise the brokers apply the files themselves, which needs no credentials.
-        let has_schemas = apply::defines_schemas(&self.files())?;
+        let has_schemas = match apply::defines_schemas(&self.files()) {
+            Err(CommandError::Usage(why)) if self.temporary => {
+                return Err(CommandError::Failed(why));
+            }
+            found => found?,
+        };
         let settings = self.settings(if has_schemas { &[] } else { &self.apply });
         if self.temporary {
             let options = TemporaryOptions {

@@ -1,17 +1,20 @@
 //! What a search asks for, from the parameters of its URL, and which offsets that covers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hyper::StatusCode;
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::leader::find_serving_leader;
 use ottla_client::text::timestamps::{NUMBER_MIN, parse_timestamp};
 use ottla_client::{ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::image::TopicImage;
 use ottla_protocol::Offset;
 use ottla_record_formats::filter::FilterExpression;
 use ottla_record_formats::{DataFormat, RecordFilter, RecordFormats};
+use tokio::time::timeout;
 
 use super::search::{RecordSearch, SearchOutput, UnreadRanges};
 use crate::console::error::PageError;
@@ -19,6 +22,8 @@ use crate::console::pages::topic::visible_topic;
 use crate::console::text::counted;
 use crate::console::visit::{FormFields, PageRequest};
 
+/// A partition without a leader holds up the others for this long, in each request for offsets.
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The parameter with the ranges that a page before has left: `0.10.25_1.0.7`.
 pub(super) const UNREAD: &str = "unread";
 /// The parameter with the ends of the partitions when the page before was made, as ranges from 0. Empty partitions are
@@ -35,6 +40,7 @@ const DISORDER_OFFSETS: i64 = 200;
 pub(super) struct SearchQuery {
     pub(super) search: RecordSearch,
     partitions: Vec<i32>,
+    leaderless: BTreeSet<i32>,
     pub(super) start: SearchStart,
     /// Whether the topic that was followed has been deleted and created again.
     pub(super) is_recreated: bool,
@@ -175,6 +181,11 @@ impl SearchQuery {
         Ok(SearchQuery {
             search,
             partitions,
+            leaderless: BTreeSet::from_iter(
+                (0..)
+                    .take(topic.partitions.len())
+                    .filter(|it| find_serving_leader(visit.broker(), topic, *it).is_none()),
+            ),
             start,
             is_recreated,
         })
@@ -298,20 +309,32 @@ impl SearchQuery {
         spec: OffsetSpec,
         isolation: IsolationLevel,
     ) -> BTreeMap<i32, Result<Offset, ClientError>> {
-        let search = &self.search;
-        let asked = self
+        let (topic, admin) = (&self.search.topic, self.search.client.admin());
+        let ask = |numbers: &[i32]| {
+            let asked = numbers
+                .iter()
+                .map(|it| (TopicPartition::new(Arc::clone(topic), *it), spec));
+            admin.list_offsets(asked.collect(), isolation)
+        };
+        let (leaderless, led): (Vec<i32>, Vec<i32>) = self
             .partitions
             .iter()
-            .map(|it| (TopicPartition::new(Arc::clone(&search.topic), *it), spec));
-        let listed = search
-            .client
-            .admin()
-            .list_offsets(asked.collect(), isolation)
-            .await;
-        listed
-            .into_iter()
-            .map(|(partition, it)| (partition.partition, it.map(|it| it.offset)))
-            .collect()
+            .partition(|it| self.leaderless.contains(it));
+        let (listed, late) = tokio::join!(ask(&led), timeout(ELECTION_WAIT_MAX, ask(&leaderless)));
+        let no_leader = |partition| {
+            (
+                partition,
+                Err(ClientError::NoLeader {
+                    topic: topic.to_string(),
+                    partition,
+                }),
+            )
+        };
+        let found = listed.into_iter().chain(late.unwrap_or_default());
+        let found = found.map(|(partition, it)| (partition.partition, it.map(|it| it.offset)));
+        let mut all = BTreeMap::from_iter(leaderless.into_iter().map(no_leader));
+        all.extend(found);
+        all
     }
 }
 

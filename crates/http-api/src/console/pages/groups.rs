@@ -53,23 +53,19 @@ impl GroupRow {
 }
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
-    let groups = visit.client().admin().list_groups(&[]).await?;
-    let (missing, table) = (
-        missing_groups(visit).await,
-        table(visit, groups, None).await,
-    );
+    let (groups, missing) = listed_groups(visit).await;
+    let table = table(visit, groups, None).await;
     let body = html! { (missing) (table) };
     Ok(ConsolePage::new(ConsoleSection::Groups, "Groups", body).respond(visit))
 }
 
 pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
-    let mut groups = visit.client().admin().list_groups(&[]).await?;
+    let (mut groups, missing) = listed_groups(visit).await;
     let offsets = committed(visit, &Vec::from_iter(&groups), Some(&topic.name)).await;
     let unknown = groups.len().saturating_sub(offsets.len());
     groups.retain(|group| offsets.get(&group.id).is_some_and(|it| !it.is_empty()));
     let table = table(visit, groups, Some(&offsets)).await;
-    let missing = missing_groups(visit).await;
     let body = html! {
         (missing)
         @if unknown > 0 { (warning(&format!("This list may be incomplete: the offsets of {} of \
@@ -81,10 +77,30 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     Ok(topic_page(visit, topic, body).respond(visit))
 }
 
+/// Also returns a warning if some may be missing. A broker that does not respond must not hide the groups of the others.
+async fn listed_groups(visit: &PageRequest) -> (Vec<GroupListing>, Markup) {
+    let admin = visit.client().admin();
+    if let Some(groups) = soon(admin.list_groups(&[])).await {
+        return (groups, missing_groups(visit).await);
+    }
+    let asked = visit
+        .image
+        .brokers()
+        .map(|it| soon(admin.list_on(it.id, &[])));
+    let found = join_all(Vec::from_iter(asked))
+        .await
+        .into_iter()
+        .flatten()
+        .flatten();
+    let by_id = BTreeMap::from_iter(found.map(|it| (it.id.clone(), it)));
+    let text = "This list may be incomplete: not all brokers have listed their groups in time.";
+    (by_id.into_values().collect(), warning(text))
+}
+
 async fn missing_groups(visit: &PageRequest) -> Markup {
-    let checked = visit.client().admin().check_coordinators().await;
+    let checked = soon(visit.client().admin().check_coordinators()).await;
     html! {
-        @if checked.is_err() {
+        @if checked.is_none() {
             (warning("This list may be incomplete: some partitions of __consumer_offsets have no leader."))
         }
     }
