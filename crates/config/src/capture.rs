@@ -85,7 +85,11 @@ pub(super) fn capture_settings(
         token_endpoint: text("ottla.capture.catalog.oauth2.server.uri")
             .unwrap_or_else(|| format!("{uri}/v1/oauth/tokens")),
         scope: text("ottla.capture.catalog.scope").unwrap_or_default(),
-        token_parameters: text("ottla.capture.catalog.oauth2.parameters"),
+        token_parameters: super::open_id::further_parameters(
+            settings,
+            "ottla.capture.catalog.oauth2.parameters",
+            report,
+        ),
         signing_name: text(SIGNING_NAME),
         trust_store: text("ottla.capture.catalog.ssl.ca.location").map(|path| KeyMaterial::File {
             path: path.into(),

@@ -1,6 +1,7 @@
 //! The settings of single sign-on for the console. The rules for tokens are those of a listener with OAUTHBEARER.
 
 use ottla_security::oauth::open_id::OpenIdSettings;
+use ottla_security::oauth::parameters::{PARAMETERS_RULE, are_further_parameters};
 
 use super::error::InvalidValueReason::OutOfRange;
 use super::report::ConfigReport;
@@ -75,13 +76,25 @@ pub(super) fn open_id_settings(
             .password(SECRET)
             .filter(|it| !it.expose().is_empty()),
         console_url: origin_of(&text(URL)?)?,
-        parameters: text(PARAMETERS).unwrap_or_default(),
+        parameters: further_parameters(settings, PARAMETERS, report).unwrap_or_default(),
         scopes: scopes.join(" "),
         session_ms: settings
             .number("ottla.console.oidc.session.ms")
             .min(settings.number("ottla.http.session.ms")),
         trust_store: oauth.keys.as_ref()?.trust_store.clone(),
     })
+}
+
+pub(super) fn further_parameters(
+    settings: &MergedSettings,
+    name: &'static str,
+    report: &mut ConfigReport,
+) -> Option<String> {
+    let text = settings.text(name)?;
+    if !are_further_parameters(&text) {
+        settings.reject(name, OutOfRange(PARAMETERS_RULE), report);
+    }
+    Some(text)
 }
 
 /// The scheme, the host and the port by which browsers reach the console.

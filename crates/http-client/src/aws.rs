@@ -53,7 +53,7 @@ pub enum AwsError {
     )]
     Missing(String),
     #[error(
-        "the AWS profile {0:?} does not exist, or has no access key: add one, or set the variables that \
+        "the AWS profile {0:?} does not exist, has no access key, or names a role: set the variables that \
          `aws configure export-credentials --format env` prints"
     )]
     Profile(String),

@@ -71,9 +71,11 @@ impl AwsEnvironment {
         }
         let name = profile.or_else(|| variable("AWS_PROFILE"));
         let mut found = read_profile(name.clone()).await;
-        let has_other_source = found
-            .keys()
-            .any(|it| it.starts_with("sso_") || it == "role_arn" || it == "credential_process");
+        let has_role = found.contains_key("role_arn");
+        let has_other_source = has_role
+            || found
+                .keys()
+                .any(|it| it.starts_with("sso_") || it == "credential_process");
         let [key_id, secret_key, session_token] = [
             "aws_access_key_id",
             "aws_secret_access_key",
@@ -82,7 +84,7 @@ impl AwsEnvironment {
         .map(|it| found.remove(it).map(Secret::new));
         let shown = name.as_deref().unwrap_or("default");
         match (key_id.zip(secret_key), set(&CONTAINER)) {
-            (Some((key_id, secret_key)), _) => Ok(AwsCredentials {
+            (Some((key_id, secret_key)), _) if !has_role => Ok(AwsCredentials {
                 key_id,
                 secret_key,
                 session_token,
@@ -91,10 +93,10 @@ impl AwsEnvironment {
             // The next source would be another identity than the user means.
             _ if name.is_some() || has_other_source => Err(AwsError::Profile(shown.to_owned())),
             // The library would use the instance's role instead.
-            (None, Some(origin)) if set(&[CONTAINER[0], TOKEN_FILE]).is_none() => {
+            (_, Some(origin)) if set(&[CONTAINER[0], TOKEN_FILE]).is_none() => {
                 Err(AwsError::Missing(format!("{origin} needs {TOKEN_FILE}")))
             }
-            (None, Some(origin)) => self.of_library(origin).await,
+            (_, Some(origin)) => self.of_library(origin).await,
             _ if variable("AWS_EC2_METADATA_DISABLED")
                 .is_some_and(|it| it.eq_ignore_ascii_case("true")) =>
             {
@@ -102,14 +104,14 @@ impl AwsEnvironment {
                     "AWS_EC2_METADATA_DISABLED is set".to_owned(),
                 ))
             }
-            (None, None) => self.of_library("the instance's role".to_owned()).await,
+            (_, None) => self.of_library("the instance's role".to_owned()).await,
         }
     }
 
     #[cfg(not(ottla_sim))]
     async fn of_library(&self, origin: String) -> Result<AwsCredentials, AwsError> {
         let missing = |why: object_store::Error| {
-            let why = crate::transport::last_cause(&why);
+            let why = crate::transport::root_cause(&why);
             AwsError::Missing(format!("{origin} has given none: {why:.200}"))
         };
         let open = async || {

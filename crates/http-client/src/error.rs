@@ -22,9 +22,6 @@ pub enum HttpError {
     Http(String),
     #[error("the server returned HTTP status {0}")]
     Status(StatusCode),
-    /// The reason is the server's text, shortened.
-    #[error("the server returned HTTP status {0}: {1:?}")]
-    Rejected(StatusCode, String),
     #[error("the server's redirect was not followed: {0}")]
     Redirect(String),
     #[error("the response is incomplete or exceeds {BODY_BYTES_MAX} bytes")]

@@ -25,12 +25,12 @@ pub use aws::{AwsError, AwsIdentity, AwsRole, AwsSource};
 pub use aws_environment::region_for;
 pub use error::HttpError;
 pub use oauth::{
-    AccessTokens, Endpoint, OAuthClient, TokenError, client_authorization, web_endpoint,
+    AccessTokens, Endpoint, OAuthClient, TokenError, client_authorization, request_token,
+    web_endpoint,
 };
 pub use request::{
-    AuthorizationRequest, HeaderValue, Method, StatusCode, Url, WebhookResponse,
-    ask_authorization_server, fetch, is_encrypted, is_loopback, parse_url, post_json, transfer,
-    transfer_json, transfer_with_headers,
+    HeaderValue, Method, StatusCode, Url, WebhookResponse, ask_authorization_server, fetch,
+    is_encrypted, is_loopback, parse_url, post_json, transfer, transfer_json,
 };
 #[cfg(not(ottla_sim))]
 pub use webhook::Webhook;

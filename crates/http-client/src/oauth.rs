@@ -13,11 +13,13 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::error::HttpError;
-use crate::request::{Url, WebhookResponse, oauth_error, post_with_headers};
+use crate::request::{Url, WebhookResponse, post_with_headers};
 use crate::token_cache::TokenCache;
 
 /// The lifetime of a token whose response does not state one.
 const DEFAULT_LIFETIME_MS: u64 = 300_000;
+/// How much of a server's reason for an error is shown.
+const REASON_CHARACTERS_MAX: usize = 300;
 
 /// Posts a request with these headers and this body.
 pub type Endpoint = Arc<
@@ -173,28 +175,45 @@ impl AccessTokens {
         first
     }
 
-    async fn ask(&self, (authorization, form): &TokenRequest) -> Result<(String, u64), TokenError> {
-        let headers = [
-            ("content-type", "application/x-www-form-urlencoded"),
-            ("accept", "application/json"),
-        ];
-        let headers = headers
-            .into_iter()
-            .chain(authorization.as_deref().map(|it| ("authorization", it)));
-        let headers = Vec::from_iter(headers.map(|it| (it.0.to_owned(), it.1.to_owned())));
-        let response = (self.endpoint)(headers, form.clone().into()).await;
-        let response = response.map_err(|it| TokenError::Unreachable(it.to_string()))?;
-        if (200..300).contains(&response.status) {
-            return parse_token(&response.body);
-        }
-        // Some servers repeat what they have rejected.
-        let reason =
-            oauth_error(&response.body).map(|it| it.replace(self.secret.expose(), "[hidden]"));
-        Err(TokenError::Refused {
-            status: response.status,
-            reason,
-        })
+    async fn ask(&self, request: &TokenRequest) -> Result<(String, u64), TokenError> {
+        parse_token(&request_token(&self.endpoint, request, Some(&self.secret)).await?)
     }
+}
+
+/// Posts a form with this header `Authorization`, and returns the response.
+///
+/// # Errors
+/// The server has not accepted it. Some servers repeat what they have rejected, so the `secret` is removed from the reason.
+pub async fn request_token(
+    endpoint: &Endpoint,
+    (authorization, form): &TokenRequest,
+    secret: Option<&Secret>,
+) -> Result<Vec<u8>, TokenError> {
+    let headers = [
+        ("content-type", "application/x-www-form-urlencoded"),
+        ("accept", "application/json"),
+    ];
+    let headers = headers
+        .into_iter()
+        .chain(authorization.as_deref().map(|it| ("authorization", it)));
+    let headers = Vec::from_iter(headers.map(|it| (it.0.to_owned(), it.1.to_owned())));
+    let response = endpoint(headers, form.clone().into()).await;
+    let WebhookResponse { status, body, .. } =
+        response.map_err(|it| TokenError::Unreachable(it.to_string()))?;
+    if (200..300).contains(&status) {
+        return Ok(body);
+    }
+    // RFC 6749, section 5.2.
+    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let parts = ["error", "error_description"]
+        .into_iter()
+        .map_while(|it| json[it].as_str());
+    let mut reason = Vec::from_iter(parts).join(": ");
+    if let Some(secret) = secret {
+        reason = reason.replace(secret.expose(), "[hidden]");
+    }
+    let reason = (!reason.is_empty()).then(|| reason.chars().take(REASON_CHARACTERS_MAX).collect());
+    Err(TokenError::Refused { status, reason })
 }
 
 fn parse_token(body: &[u8]) -> Result<(String, u64), TokenError> {

@@ -17,7 +17,6 @@ pub use hyper::{Method, StatusCode};
 use hyper::{Request, Response};
 use ottla_security::tls::ClientConfig;
 use percent_encoding::percent_decode_str;
-use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::error::{BODY_BYTES_MAX, HttpError};
@@ -26,17 +25,6 @@ use crate::error::{BODY_BYTES_MAX, HttpError};
 const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 /// For a transfer of any size.
 const TRANSFER_MAX: Duration = Duration::from_secs(300);
-
-/// How much of a server's reason for an error is shown.
-const REASON_CHARACTERS_MAX: usize = 300;
-
-/// What is asked of an authorization server.
-pub struct AuthorizationRequest {
-    /// The value of the header `Authorization`.
-    pub authorization: Option<HeaderValue>,
-    /// A form to post; `None` for a GET request.
-    pub form: Option<String>,
-}
 
 /// What matters of the response of a webhook.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -88,21 +76,18 @@ pub async fn fetch(url: &Url, tls: Option<&Arc<ClientConfig>>) -> Result<Bytes, 
     exchange(request(url, None, None)?, Route::Direct, tls).await
 }
 
-/// Gets a key set or posts the form for a token. The request uses the proxy that `https_proxy`, `http_proxy` and
-/// `no_proxy` name, unless the server is on this machine. A GET request follows redirects, but never from `https:` to
-/// `http:`, and its credentials go to no other server.
+/// Gets a key set or a discovery document. The request uses the proxy that `https_proxy`, `http_proxy` and `no_proxy` name,
+/// unless the server is on this machine. It follows redirects, but never from `https:` to `http:`, and its credentials go to
+/// no other server.
 ///
 /// # Errors
 /// See [`HttpError`].
 pub async fn ask_authorization_server(
     url: &Url,
-    asked: AuthorizationRequest,
+    authorization: Option<HeaderValue>,
     tls: Option<&Arc<ClientConfig>>,
 ) -> Result<Bytes, HttpError> {
-    let body = asked
-        .form
-        .map(|form| (form, "application/x-www-form-urlencoded"));
-    exchange(request(url, asked.authorization, body)?, Route::Web, tls).await
+    exchange(request(url, authorization, None)?, Route::Web, tls).await
 }
 
 /// Posts a JSON document.
@@ -134,39 +119,23 @@ pub async fn transfer(
     receive(request(url, authorization.cloned(), body)?, tls, take).await
 }
 
-/// Like [`transfer`], with any method and a JSON document as the body.
+/// Like [`transfer`], with any method, any headers, and a JSON document as the body.
 ///
 /// # Errors
 /// See [`HttpError`].
 pub async fn transfer_json(
     (method, url): (Method, &Url),
-    authorization: Option<&HeaderValue>,
-    json: Option<String>,
-    tls: Option<&Arc<ClientConfig>>,
-    take: impl FnMut(StatusCode, &[u8]) -> bool,
-) -> Result<StatusCode, HttpError> {
-    let body = json.map(|json| (json, "application/json"));
-    let mut request = request(url, authorization.cloned(), body)?;
-    *request.method_mut() = method;
-    receive(request, tls, take).await
-}
-
-/// Gets a document, or posts JSON, with these headers.
-///
-/// # Errors
-/// See [`HttpError`].
-pub async fn transfer_with_headers(
-    url: &Url,
     headers: Vec<(String, String)>,
     json: Option<String>,
     tls: Option<&Arc<ClientConfig>>,
     take: impl FnMut(StatusCode, &[u8]) -> bool,
 ) -> Result<StatusCode, HttpError> {
-    let request = request(url, None, json.map(|json| (json, "application/json")))?;
+    let mut request = request(url, None, json.map(|json| (json, "application/json")))?;
+    *request.method_mut() = method;
     receive(with_headers(request, headers)?, tls, take).await
 }
 
-/// Posts to an authorization server, and returns its response whatever the status.
+/// Posts to an authorization server, through the proxy of the environment. Returns the response whatever its status.
 pub(crate) async fn post_with_headers(
     url: &Url,
     (headers, body): (Vec<(String, String)>, Bytes),
@@ -226,36 +195,16 @@ async fn exchange(
     let exchanging = async {
         let response = send(request, route, tls).await?;
         let status = response.status();
-        if !status.is_success() && route == Route::Direct {
+        if !status.is_success() {
             return Err(HttpError::Status(status));
         }
-        let body = Limited::new(response.into_body(), BODY_BYTES_MAX);
-        let body = body.collect().await.map(|body| body.to_bytes());
-        if status.is_success() {
-            return body.map_err(|_| HttpError::Body);
-        }
-        Err(match body.ok().and_then(|body| oauth_error(&body)) {
-            Some(reason) => HttpError::Rejected(status, reason),
-            None => HttpError::Status(status),
-        })
+        let body = Limited::new(response.into_body(), BODY_BYTES_MAX)
+            .collect()
+            .await;
+        body.map(|it| it.to_bytes()).map_err(|_| HttpError::Body)
     };
     let exchanged = timeout(EXCHANGE_MAX, exchanging).await;
     exchanged.unwrap_or(Err(HttpError::TimedOut(EXCHANGE_MAX)))
-}
-
-/// The reason in an error response of an authorization server (RFC 6749, section 5.2).
-pub(crate) fn oauth_error(body: &[u8]) -> Option<String> {
-    #[derive(Deserialize)]
-    struct ErrorResponse {
-        error: String,
-        error_description: Option<String>,
-    }
-    let response: ErrorResponse = serde_json::from_slice(body).ok()?;
-    let reason = match response.error_description {
-        Some(description) => format!("{}: {description}", response.error),
-        None => response.error,
-    };
-    Some(reason.chars().take(REASON_CHARACTERS_MAX).collect())
 }
 
 /// Returns when the head of the response has arrived.

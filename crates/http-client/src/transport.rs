@@ -99,18 +99,13 @@ fn find_cause<T: Error + 'static>(error: &reqwest::Error) -> Option<&T> {
     causes(error).find_map(|cause| cause.downcast_ref())
 }
 
-pub(crate) fn root_cause(error: &reqwest::Error) -> String {
+/// The outer errors can have a URL with a token.
+pub(crate) fn root_cause(error: &dyn Error) -> String {
     causes(error)
         .last()
         .map_or_else(|| "the cause is unknown".to_owned(), ToString::to_string)
 }
 
-fn causes(error: &reqwest::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
+fn causes(error: &dyn Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
     std::iter::successors(error.source(), |&cause| cause.source())
-}
-
-/// The outer errors of other libraries can have a URL with a token.
-pub(crate) fn last_cause(error: &(dyn Error + 'static)) -> String {
-    let all = std::iter::successors(Some(error), |&it| it.source());
-    all.last().map(ToString::to_string).unwrap_or_default()
 }

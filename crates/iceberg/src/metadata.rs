@@ -19,6 +19,8 @@ const METADATA_ELEMENTS_MAX: usize = 1_000_000;
 pub(crate) const SOURCES: &str = "ottla.columns";
 /// Its value in a table that a catalog has just created. The catalog numbers the columns, so their IDs are noted afterward.
 const UNNUMBERED: &str = "new";
+/// The table property that says that files belong at the location which the catalog has chosen. Release 0.3.0 has not set it.
+const FOLLOWS_LOCATION: &str = "ottla.follows-location";
 const FIRST_PARTITION_ID: i32 = 1000;
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -217,6 +219,7 @@ impl TableMetadata {
         let mut properties = self.properties.clone();
         properties.insert("format-version".to_owned(), "2".to_owned());
         properties.insert(SOURCES.to_owned(), UNNUMBERED.to_owned());
+        properties.insert(FOLLOWS_LOCATION.to_owned(), "true".to_owned());
         let mut request = json!({
             "name": name, "schema": self.schemas[0], "partition-spec": self.partition_specs[0], "properties": properties,
             "stage-create": false,
@@ -225,6 +228,12 @@ impl TableMetadata {
             request["location"] = json!(self.location);
         }
         request
+    }
+
+    /// Where the outside catalog wants the files. Catalogs give engines access only to that location.
+    pub fn catalog_location(&self) -> Option<&str> {
+        self.properties.get(FOLLOWS_LOCATION)?;
+        Some(self.location.trim_end_matches('/'))
     }
 
     /// Whether the IDs that a catalog has given the columns still have to be committed.

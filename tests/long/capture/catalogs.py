@@ -133,9 +133,25 @@ def capture_two_versions(site: Site) -> None:
 
 def nessie(lab: Lab) -> None:
     """Captures into Nessie, which numbers columns in its own way."""
-    start_nessie(lab, "s3://bucket/tables")
+    start_nessie(lab, "s3://bucket/warehouse")
     settings = [f"ottla.capture.catalog.uri=http://127.0.0.1:{NESSIE}/iceberg"]
-    capture_two_versions(Site(lab, settings, "s3://bucket/tables", {**AWS, "AWS_ENDPOINT": f"http://127.0.0.1:{MINIO}"}))
+    site = Site(lab, settings, "s3://bucket/tables", {**AWS, "AWS_ENDPOINT": f"http://127.0.0.1:{MINIO}"})
+    capture_two_versions(site)
+    check(not (lab.directory / "minio/bucket/tables").exists(), "all files are where the catalog wants them")
+    catalog = load_catalog("nessie", type="rest", uri=f"http://127.0.0.1:{NESSIE}/iceberg")
+    site.ottla("topic create spread --partitions 3")
+    for partition in range(3):
+        site.ottla(f"produce spread -p {partition} --value 1")
+    site.ottla("capture create spread --topic spread --catalog --writers 3")
+    counts = []
+    for _ in range(8):
+        site.ottla("capture flush spread")
+        snapshot = catalog.load_table("ottla.spread").current_snapshot()
+        counts.append(snapshot and snapshot.summary and snapshot.summary["total-records"])
+        site.ottla("job pause spread")
+        catalog.drop_table("ottla.spread")
+        site.ottla("job resume spread --from earliest --yes")
+    check(counts == ["3"] * 8, "each of eight new tables has the first commits of all three writers", counts)
 
 
 def s3_tables(lab: Lab) -> None:
@@ -156,6 +172,32 @@ def s3_tables(lab: Lab) -> None:
     settings = [f"ottla.capture.catalog.uri=http://127.0.0.1:{PROXY}/iceberg", "ottla.capture.catalog.signing.name=s3tables"]
     capture_two_versions(Site(lab, settings, "s3://bucket/tables", {**AWS, "AWS_ENDPOINT": f"http://127.0.0.1:{MINIO}"}))
     check(not list((lab.directory / "minio/bucket").iterdir()), "all files are where the catalog wants them")
+
+
+def slow_catalog(lab: Lab) -> None:
+    """Flushes a capture without a catalog beside a busy one, whose catalog then stops responding."""
+    is_stopped = threading.Event()
+
+    def delay(_request: Handler, _body: bytes) -> None:
+        if is_stopped.is_set():
+            time.sleep(60)
+
+    start_nessie(lab, "s3://bucket/warehouse")
+    start_proxy(NESSIE, delay)
+    settings = [f"ottla.capture.catalog.uri=http://127.0.0.1:{PROXY}/iceberg", "ottla.capture.threads=1"]
+    site = Site(lab, settings, "s3://bucket/tables", {**AWS, "AWS_ENDPOINT": f"http://127.0.0.1:{MINIO}"})
+    site.ottla("topic create events --partitions 3")
+    site.ottla("capture create plain --topic events --writers 3 --every 1s")
+    site.ottla("capture create other --topic events --writers 3 --every 1s --catalog")
+    lab.start([lab.program, "perf", "produce", "-b", lab.bootstrap, "--topic", "events", "--records", "100000", "--rate", "60"], log=lab.directory / "load.log")
+    for state in ("responds", "does not respond"):
+        times = []
+        for _ in range(40):
+            begun = time.monotonic()
+            site.ottla("capture flush plain")
+            times.append(time.monotonic() - begun)
+        say(f"while the catalog {state}, 40 flushes of the other capture take {min(times):.1f} to {max(times):.1f} s")
+        is_stopped.set()
 
 
 def slow_store(lab: Lab) -> None:

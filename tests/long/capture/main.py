@@ -28,6 +28,7 @@ CASES = [
     spark.outside_catalog,
     catalogs.nessie,
     catalogs.s3_tables,
+    catalogs.slow_catalog,
     catalogs.slow_store,
     figures.speed,
     figures.memory,

@@ -121,6 +121,10 @@ def main(lab: Lab) -> None:
     expect("AWS credentials of the variable AWS_ACCESS_KEY_ID", "a wrong key is named", wrong)
     expect("there are no AWS credentials", "a missing key is named", ottla(listing, IAM, MSK, AWS_EC2_METADATA_DISABLED="true"))
 
+    container = ottla(listing, IAM, MSK, AWS_CONTAINER_CREDENTIALS_FULL_URI=f"http://{AWS}/name")
+    expect("needs AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "a container does not fall back to the instance's role", container)
+    expect("awsRoleARN", "a misspelled option is refused", ottla(listing, IAM, MSK + MODULE.format('awsRoleARN="a"')))
+
     create = "--source-config FILE --topic orders --source-cluster-id q1Sh-9_ISia_zwGINzRvyQ"
     ottla(f"link create other --source localhost:9198 --prefix other. {create}", properties=MSK)
     expect("ottla.link.aws.allowed.hosts", "a link cannot use the brokers' identity at another address", ottla("link describe other"))
@@ -135,6 +139,7 @@ def main(lab: Lab) -> None:
     output = ottla(f"link create hub --source {HUB} --topic orders --group * --acls --quotas")
     expect("with 1 mirror", "a link to a source with the requests of Event Hubs is created", output)
     copies("orders", "before")
+    expect("-1", "its mirror has no retention that the source may lack", ottla("config describe topic orders"))
     ottla("link pause hub")
     ottla("link resume hub")
     copies("orders", "after")

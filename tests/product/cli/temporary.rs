@@ -17,6 +17,7 @@ pub(crate) fn add(suite: &mut Suite) {
         suite;
         a_temporary_cluster_responds_to_each_command,
         a_temporary_cluster_ends_with_its_parent,
+        a_temporary_cluster_with_sasl_applies_its_files,
         a_temporary_cluster_that_cannot_start_leaves_nothing,
     );
 }
@@ -99,11 +100,31 @@ fn a_temporary_cluster_ends_with_its_parent() {
     assert!(TcpStream::connect(at).is_err());
 }
 
+fn a_temporary_cluster_with_sasl_applies_its_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("topics.toml");
+    fs::write(&file, "[[topic]]\nname = 't'").unwrap();
+    let sasl = [
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        "ottla.founding.user=admin",
+        "ottla.founding.password=secret",
+    ];
+    let cluster = temporary(directory.path()).args(sasl.map(|it| format!("--set={it}")));
+    let output = cluster
+        .args(["--control", "--apply"])
+        .arg(file)
+        .stdin("")
+        .succeed();
+    assert_eq!(output.lines().len(), 1, "{output}");
+}
+
 fn a_temporary_cluster_that_cannot_start_leaves_nothing() {
     let directory = tempfile::tempdir().unwrap();
     for (option, error) in [
         ("--set=num.partitions=many", "num.partitions"),
         ("--apply=missing.toml", "missing.toml"),
+        ("--set=super.users=Group:ops", "for a group or a role"),
     ] {
         let output = temporary(directory.path()).arg(option).fail();
         output.expect_error_text(error).expect_lines(&[]);

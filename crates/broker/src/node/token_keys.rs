@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use ottla_config::{Config, ListenerConfig};
 use ottla_http_client::{
-    AuthorizationRequest, HeaderValue, HttpError, Url, ask_authorization_server, is_encrypted,
-    parse_url,
+    HeaderValue, HttpError, Url, ask_authorization_server, is_encrypted, parse_url,
 };
 use ottla_network::metrics::{Counter, Metrics};
 use ottla_network::server::TokenVerifier;
@@ -227,11 +226,7 @@ impl KeySource {
                     })?),
                     None => None,
                 };
-                let request = AuthorizationRequest {
-                    authorization,
-                    form: None,
-                };
-                let json = ask_authorization_server(url, request, tls.as_ref()).await?;
+                let json = ask_authorization_server(url, authorization, tls.as_ref()).await?;
                 Ok(SigningKeys::read(&json)?)
             }
         }

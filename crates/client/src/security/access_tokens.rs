@@ -14,7 +14,7 @@ use ottla_security::tls::options::trust_store_in_jaas;
 use ottla_security::tls::{FILE_BYTES_MAX, web_client_config};
 
 use super::error::SecurityError;
-use super::settings::SecuritySettings;
+use super::settings::{PARAMETERS, SecuritySettings};
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const CLIENT_ID: (&str, &str) = (
@@ -26,7 +26,6 @@ const CLIENT_SECRET: (&str, &str) = (
     "sasl.oauthbearer.client.secret",
 );
 const SCOPE: &str = "sasl.oauthbearer.scope";
-const PARAMETERS: &str = "sasl.oauthbearer.token.endpoint.parameters";
 /// The longest token that is read from a file.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 

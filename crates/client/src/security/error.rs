@@ -42,6 +42,10 @@ pub enum SecurityError {
     TokenWithoutScram,
     #[error("sasl.jaas.config: {0}")]
     AwsOption(&'static str),
+    #[error(
+        "sasl.jaas.config: {0:?} is not a supported option for IAM: check its spelling, or remove it"
+    )]
+    UnknownAwsOption(String),
     /// A key store or a trust store cannot be used.
     #[error(transparent)]
     Tls(#[from] Arc<TlsError>),

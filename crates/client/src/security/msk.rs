@@ -23,6 +23,21 @@ pub(super) const HANDLERS: [&str; 2] = [
     "sasl.login.callback.handler.class",
 ];
 pub(super) const PACKAGE: &str = "software.amazon.msk.auth.iam.";
+/// The last four only tune the library for Java.
+const OPTIONS: [&str; 12] = [
+    "awsProfileName",
+    "awsRoleAccessKeyId",
+    "awsRoleArn",
+    "awsRoleExternalId",
+    "awsRoleSecretAccessKey",
+    "awsRoleSessionName",
+    "awsRoleSessionToken",
+    "awsStsRegion",
+    "awsAddDefaultProviders",
+    "awsDebugCreds",
+    "awsMaxBackOffTimeMs",
+    "awsMaxRetries",
+];
 
 #[derive(Clone, Debug)]
 pub(crate) struct MskLogin {
@@ -38,6 +53,11 @@ impl MskLogin {
         settings: &SecuritySettings,
         module: Option<&LoginModule>,
     ) -> Result<MskLogin, SecurityError> {
+        // A misspelled option would sign in as another identity.
+        let mut names = module.iter().flat_map(|it| it.options.keys());
+        if let Some(name) = names.find(|it| !OPTIONS.contains(&it.as_str())) {
+            return Err(SecurityError::UnknownAwsOption(name.clone()));
+        }
         let secret = |name: &str| {
             module?
                 .options

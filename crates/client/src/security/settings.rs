@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_security::oauth::parameters::{PARAMETERS_RULE, are_further_parameters};
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::sasl::{Mechanism, ScramMechanism};
 use ottla_security::secret::Secret;
@@ -14,6 +15,7 @@ use super::msk::{HANDLERS, PACKAGE};
 use crate::config::{InvalidSetting, boolean};
 
 pub(super) const PROTOCOL: &str = "security.protocol";
+pub(super) const PARAMETERS: &str = "sasl.oauthbearer.token.endpoint.parameters";
 pub(super) const HOST_CHECK: &str = "ssl.endpoint.identification.algorithm";
 pub(super) const CERTIFICATE_CHECK: &str = "enable.ssl.certificate.verification";
 
@@ -31,7 +33,7 @@ const TEXTS: [&str; 22] = [
     "sasl.oauthbearer.token.endpoint.url",
     "sasl.oauthbearer.client.credentials.client.id",
     "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.token.endpoint.parameters",
+    PARAMETERS,
     HANDLERS[0],
     HANDLERS[1],
     // librdkafka's
@@ -109,6 +111,13 @@ impl SecuritySettings {
             HOST_CHECK if !["", "none", "https"].contains(&&*value.to_ascii_lowercase()) => {
                 let reason = "must be https, or empty to accept a certificate for any host";
                 return Err(InvalidSetting::new(name, value, reason));
+            }
+            PARAMETERS if !are_further_parameters(value) => {
+                return Err(InvalidSetting::new(
+                    name,
+                    "…",
+                    format!("must be {PARAMETERS_RULE}"),
+                ));
             }
             CERTIFICATE_CHECK => drop(boolean(name, value)?),
             _ => {}

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_http_client::{
-    AuthorizationRequest, HeaderValue, HttpError, ask_authorization_server, client_authorization,
-    parse_url,
+    HttpError, TokenError, ask_authorization_server, client_authorization, parse_url,
+    request_token, web_endpoint,
 };
 use ottla_platform::files;
 use ottla_platform::work::blocking;
@@ -41,7 +41,7 @@ pub(super) enum SingleSignOnError {
     #[error("the provider's discovery document cannot be read: {0}")]
     Discovery(Arc<HttpError>),
     #[error("the provider has not exchanged the code for tokens: {0}")]
-    Exchange(Arc<HttpError>),
+    Exchange(#[from] TokenError),
     #[error("the provider has refused it: {0}")]
     Refused(String),
     #[error(
@@ -87,11 +87,7 @@ impl IdentityProvider {
             (Vec::from(pending.token_request(settings, code)), None);
         match &settings.client_secret {
             Some(secret) if endpoints.metadata.takes_basic_secret() => {
-                authorization = HeaderValue::try_from(client_authorization(
-                    &settings.client_id,
-                    secret.expose(),
-                ))
-                .ok()
+                authorization = Some(client_authorization(&settings.client_id, secret.expose()))
             }
             secret => {
                 fields.push(("client_id", settings.client_id.clone()));
@@ -102,24 +98,18 @@ impl IdentityProvider {
                 );
             }
         }
-        let form = Some(
-            form_urlencoded::Serializer::new(String::new())
-                .extend_pairs(fields)
-                .finish(),
-        );
+        let form = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(fields)
+            .finish();
         let _turn = self.exchanges.acquire().await;
-        let failed = |error| SingleSignOnError::Exchange(Arc::new(error));
-        let url = parse_url(&endpoints.metadata.token_endpoint).map_err(failed)?;
-        let response = ask_authorization_server(
-            &url,
-            AuthorizationRequest {
-                authorization,
-                form,
-            },
-            endpoints.tls.as_ref(),
-        )
-        .await;
-        Ok(IssuedTokens::read(&response.map_err(failed)?)?)
+        let url = parse_url(&endpoints.metadata.token_endpoint)
+            .map_err(|it| TokenError::Unreachable(it.to_string()))?;
+        let (endpoint, request) = (
+            web_endpoint(url, endpoints.tls.clone()),
+            (authorization, form),
+        );
+        let response = request_token(&endpoint, &request, settings.client_secret.as_ref()).await?;
+        Ok(IssuedTokens::read(&response)?)
     }
 }
 
@@ -133,11 +123,7 @@ async fn discover(settings: &OpenIdSettings) -> Result<ProviderEndpoints, Single
     // Without it, a request that needs TLS says so.
     let tls = tls.ok().and_then(Result::ok);
     let url = parse_url(&settings.discovery_url()).map_err(failed)?;
-    let request = AuthorizationRequest {
-        authorization: None,
-        form: None,
-    };
-    let json = ask_authorization_server(&url, request, tls.as_ref())
+    let json = ask_authorization_server(&url, None, tls.as_ref())
         .await
         .map_err(failed)?;
     Ok(ProviderEndpoints {

@@ -37,11 +37,20 @@ async fn respond(listener: &Listener, response: &str) -> (String, Socket) {
 }
 
 async fn ask(url: &Url, form: Option<&str>) -> Result<Bytes, HttpError> {
-    let request = AuthorizationRequest {
-        authorization: Some(HeaderValue::from_static("Basic YTpi")),
-        form: form.map(str::to_owned),
+    let Some(form) = form else {
+        let authorization = HeaderValue::from_static("Basic YTpi");
+        return ask_authorization_server(url, Some(authorization), None).await;
     };
-    ask_authorization_server(url, request, None).await
+    let headers = [
+        ("authorization", "Basic YTpi"),
+        ("content-type", "application/x-www-form-urlencoded"),
+    ];
+    let headers = Vec::from(headers.map(|it| (it.0.to_owned(), it.1.to_owned())));
+    let response = post_with_headers(url, (headers, form.to_owned().into()), None).await?;
+    match StatusCode::from_u16(response.status).unwrap() {
+        StatusCode::OK => Ok(response.body.into()),
+        status => Err(HttpError::Status(status)),
+    }
 }
 
 fn redirect(status: u16, location: &str) -> String {

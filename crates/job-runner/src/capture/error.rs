@@ -47,7 +47,7 @@ pub(crate) enum CaptureError {
     )]
     OutsideStore(String, String),
     #[error(
-        "the catalog keeps the table at {0}, which is in another kind of store than ottla.capture.url"
+        "the catalog keeps the table at {0}: its warehouse must be in S3, in Google Cloud Storage or below ottla.capture.url"
     )]
     Elsewhere(String),
     #[error("{0} is invalid: {1}")]

@@ -68,6 +68,21 @@ impl TableFolder {
         location.trim_end_matches('/').to_owned()
     }
 
+    pub(super) fn is_at(&self, location: &str) -> bool {
+        without_scheme(location) == without_scheme(&self.location())
+    }
+
+    /// The folder at another location in the same store.
+    pub(super) fn beside(&self, location: &str) -> Option<TableFolder> {
+        let [for_readers, own] = &self.urls;
+        let name = self.key_of(location).ok()?;
+        Some(TableFolder::new(
+            self.store.clone(),
+            [for_readers, own],
+            name,
+        ))
+    }
+
     pub(super) fn location_of(&self, path: &str) -> String {
         format!("{}/{path}", self.location())
     }

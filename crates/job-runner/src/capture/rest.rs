@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::FutureExt;
 use ottla_config::CatalogSettings;
 use ottla_http_client::{
-    AccessTokens, AwsError, AwsIdentity, AwsSource, OAuthClient, is_encrypted, parse_url,
-    region_for, transfer_with_headers, web_endpoint,
+    AccessTokens, AwsError, AwsIdentity, AwsSource, Method, OAuthClient, is_encrypted, parse_url,
+    region_for, transfer_json, web_endpoint,
 };
 use ottla_iceberg::error::TableError;
 use ottla_iceberg::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
@@ -310,7 +310,7 @@ impl CatalogSession {
     /// Returns the headers that authenticate a request, and names their credential for messages.
     async fn authenticate(
         &self,
-        url: &str,
+        (method, url): (&Method, &str),
         body: Option<&str>,
     ) -> Result<(Vec<(String, String)>, String), CatalogError> {
         let (authorization, name) = match &self.credential {
@@ -328,7 +328,7 @@ impl CatalogSession {
             CatalogCredential::Aws(identity, service) => {
                 let url = parse_web_url(url).map_err(CatalogError::Request)?;
                 let region = region_for(url.host_str().unwrap_or_default()).await?;
-                let request = (if body.is_some() { "POST" } else { "GET" }, &url);
+                let request = (method.as_str(), &url);
                 let signing = identity.sign(&region, |it| {
                     let name = format!("the AWS credentials of {}", it.credentials.origin);
                     (
@@ -346,13 +346,18 @@ impl CatalogSession {
     async fn send(&self, url: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), CatalogError> {
         let failed = |why: &dyn std::fmt::Display| CatalogError::Request(why.to_string());
         let (body, mut response) = (body.map(|it| it.to_string()), Vec::new());
-        let (headers, credential) = self.authenticate(url, body.as_deref()).await?;
+        let method = if body.is_some() {
+            Method::POST
+        } else {
+            Method::GET
+        };
+        let (headers, credential) = self.authenticate((&method, url), body.as_deref()).await?;
         let url = parse_url(url).map_err(|it| failed(&it))?;
         let take = |_, piece: &[u8]| {
             response.extend_from_slice(piece);
             response.len() <= METADATA_BYTES_MAX
         };
-        let sending = transfer_with_headers(&url, headers, body, self.tls.as_ref(), take);
+        let sending = transfer_json((method, &url), headers, body, self.tls.as_ref(), take);
         let status = timeout(REQUEST_TIME_MAX, sending)
             .await
             .map_err(|_| failed(&"it does not respond"))?

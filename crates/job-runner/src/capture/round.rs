@@ -143,7 +143,12 @@ impl Writer<'_> {
                 table.metadata.standing(&source)?,
                 table.metadata.position()?,
             );
+            let is_first = self.table.awaits_first_snapshot(&table);
             match (standing, self.definition.restart) {
+                _ if is_first && self.job.name.partition != 0 => {
+                    return Err(CaptureError::NotCreatedYet);
+                }
+                (TableStanding::Current, _) if is_first => {}
                 (TableStanding::Current, _) => return Ok(table),
                 (TableStanding::Restarted, Some((_, CaptureStart::Table))) => {
                     position.restart(&source, position.offsets.clone());

@@ -130,10 +130,15 @@ pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, C
     Ok(TableFolder::new(store.clone(), [for_readers, url], name))
 }
 
-/// The folder at a location that the catalog has chosen. A catalog cannot make a broker write to its own disks.
-pub(super) fn folder_at(runner: &JobRunner, location: &str) -> Result<TableFolder, CaptureError> {
-    let own = runner.broker.config.jobs.capture.url.as_deref();
-    if own.and_then(|it| it.split(':').next()) != location.split(':').next() {
+/// The folder at a location that the catalog has chosen. A catalog cannot make a broker write to other directories.
+pub(super) fn folder_at(
+    runner: &JobRunner,
+    name: &str,
+    location: &str,
+) -> Result<TableFolder, CaptureError> {
+    if let Some(folder) = folder_of(runner, name)?.beside(location) {
+        return Ok(folder);
+    } else if !["s3://", "gs://"].iter().any(|it| location.starts_with(it)) {
         return Err(CaptureError::Elsewhere(location.to_owned()));
     }
     Ok(TableFolder::new(

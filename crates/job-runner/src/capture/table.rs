@@ -125,19 +125,19 @@ impl<'a> Table<'a> {
     /// Fails with [`CaptureError::Elsewhere`] if the catalog has chosen another location than [`folder`](Self::folder).
     pub(super) async fn load(&self) -> Result<Option<LoadedTable>, CaptureError> {
         let table = self.load_anywhere().await?;
-        match table
-            .as_ref()
-            .map(|it| it.metadata.location.trim_end_matches('/'))
-        {
-            Some(location) if self.is_placed_by_catalog() && location != self.folder.location() => {
-                Err(CaptureError::Elsewhere(location.to_owned()))
-            }
-            _ => Ok(table),
+        let location = table.as_ref().and_then(|it| it.metadata.catalog_location());
+        match location.filter(|it| !self.folder.is_at(it)) {
+            Some(location) => Err(CaptureError::Elsewhere(location.to_owned())),
+            None => Ok(table),
         }
     }
 
-    fn is_placed_by_catalog(&self) -> bool {
-        self.catalog.is_some_and(RestCatalog::chooses_locations)
+    /// Nessie 0.99 ignores the requirement that a table has no snapshot, so one first commit would replace another. With several
+    /// writers, writer 0 therefore begins with an empty snapshot.
+    pub(super) fn awaits_first_snapshot(&self, table: &LoadedTable) -> bool {
+        self.catalog.is_some()
+            && self.has_other_writers
+            && table.metadata.current_snapshot().is_none()
     }
 
     pub(super) async fn load_anywhere(&self) -> Result<Option<LoadedTable>, CaptureError> {
@@ -162,7 +162,7 @@ impl<'a> Table<'a> {
 
     pub(super) async fn check_room(&self) -> Result<(), CaptureError> {
         match self.catalog {
-            Some(_) if self.is_placed_by_catalog() => Ok(()),
+            Some(catalog) if catalog.chooses_locations() => Ok(()),
             Some(_) => self.folder.list("").await.map(drop),
             None => self.folder.check_room().await,
         }

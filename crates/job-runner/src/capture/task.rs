@@ -59,9 +59,12 @@ pub(crate) async fn run(job: Instance) {
             };
         }
         let advanced = match Box::pin(advance(&job, &settings, &mut progress)).await {
-            Err(CaptureError::Elsewhere(at)) => {
-                folder_at(&job.runner, &at).map(|it| progress.folder = Some(it))
-            }
+            Err(CaptureError::Elsewhere(at)) => folder_at(
+                &job.runner,
+                job.group.strip_prefix(ID_PREFIX).unwrap_or_default(),
+                &at,
+            )
+            .map(|it| progress.folder = Some(it)),
             advanced => advanced,
         };
         if let Err(error) = advanced {

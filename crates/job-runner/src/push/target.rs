@@ -13,6 +13,7 @@ use ottla_protocol::extensions::job_definition::{
     dead_letter_topic,
 };
 use ottla_security::destinations::parse_web_url;
+use ottla_security::oauth::parameters::{PARAMETERS_RULE, are_further_parameters};
 use ottla_security::webhooks::SigningKey;
 
 use super::prepare::parse_filter;
@@ -49,7 +50,13 @@ pub(crate) fn check(
     let token_url = token_url.transpose().map_err(about_token_url)?;
     let (_, headers) = secrets(configs)?;
     parse_filter(definition)?;
-    if token_url.is_some() && headers.iter().any(|it| it.0 == "authorization") {
+    let parameters = definition
+        .oauth
+        .as_ref()
+        .and_then(|it| it.parameters.as_deref());
+    if !parameters.is_none_or(are_further_parameters) {
+        return Err(format!("the OAuth parameters must be {PARAMETERS_RULE}"));
+    } else if token_url.is_some() && headers.iter().any(|it| it.0 == "authorization") {
         return Err(
             "a subscription with OAuth cannot have an Authorization header of its own".to_owned(),
         );

@@ -115,7 +115,7 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
     }
     round.report.leads_shared_topics = changes.has_writable;
     changes.configs.add_notes(round);
-    let note = "the source does not describe the configs of its topics, so the mirrors have this cluster's defaults";
+    let note = "the source does not describe the configs of its topics, so set the retention and the cleanup policy of each mirror when you promote it";
     round
         .report
         .notes
@@ -273,7 +273,10 @@ impl TopicChanges {
                     .configs
                     .initial_configs(round, &name, configs)
                     .into_iter();
+                // This cluster's default could delete records after a promotion, which the source would have kept.
+                let is_endless = self.lacks_configs && !round.link.has_own_retention;
                 let configs = wanted
+                    .chain(is_endless.then(|| ("retention.ms".to_owned(), "-1".to_owned())))
                     .chain(as_mirror.map(|it| (it.0.to_owned(), it.1)))
                     .collect();
                 self.created.push(NewTopic {

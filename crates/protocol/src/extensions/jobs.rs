@@ -113,23 +113,16 @@ pub struct TableStatus {
 }
 
 impl TableStatus {
-    /// A query for DuckDB.
-    pub fn query(&self) -> String {
-        format!("select * from {} limit 10", self.scan())
+    /// A query for DuckDB. Returns `None` for a table in an outside catalog, which cannot be found by its folder.
+    pub fn query(&self) -> Option<String> {
+        let path = self.metadata_location.strip_prefix(&self.location)?;
+        path.starts_with("/metadata/v")
+            .then(|| format!("select * from {} limit 10", self.scan()))
     }
 
-    /// How DuckDB reads the table. Only a table without an outside catalog can be found by its folder.
+    /// How DuckDB reads the table from its folder.
     pub fn scan(&self) -> String {
-        let is_in_folder = self
-            .metadata_location
-            .strip_prefix(&self.location)
-            .is_some_and(|it| it.starts_with("/metadata/v"));
-        let location = if is_in_folder {
-            &self.location
-        } else {
-            &self.metadata_location
-        };
-        format!("iceberg_scan('{}')", location.replace('\'', "''"))
+        format!("iceberg_scan('{}')", self.location.replace('\'', "''"))
     }
 }
 

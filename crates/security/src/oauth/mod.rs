@@ -9,6 +9,7 @@
 mod access_token;
 mod bearer_message;
 pub mod open_id;
+pub mod parameters;
 mod signature;
 mod signing_keys;
 #[cfg(test)]

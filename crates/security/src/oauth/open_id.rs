@@ -96,8 +96,10 @@ pub enum OpenIdError {
     Nonce,
     #[error("the ID token is not valid: {0}")]
     IdToken(#[from] TokenError),
-    #[error("the access token is not valid: {0}")]
-    AccessToken(TokenError),
+    #[error(
+        "the ID token lacks the user's groups, and the access token that has them is not accepted: {0}"
+    )]
+    Groups(TokenError),
     #[error(transparent)]
     User(TokenError),
 }
@@ -237,7 +239,7 @@ impl PendingSignIn {
     /// Returns the user that the ID token names, by the `rules` of a listener.
     ///
     /// An access token can have any form. If it is one that the listener accepts, its name is used, so that the user is the same
-    /// as on the Kafka port. Groups count from both tokens, so that no ACL that denies a group is missed.
+    /// as on the Kafka port, and its groups are added.
     ///
     /// # Errors
     /// The ID token is not the provider's answer to this sign-in, or a token does not list the user's groups.
@@ -250,18 +252,25 @@ impl PendingSignIn {
     ) -> Result<AccessToken, OpenIdError> {
         let id = self.verify_id_token(&tokens.id_token, (keys, rules), settings, now)?;
         let access = verified_claims(tokens.access_token.expose(), keys).unwrap_or_default();
-        let lists = [
-            groups(&id, rules)?,
-            groups(&access, rules).map_err(OpenIdError::AccessToken)?,
-        ];
+        let (listed, of_access) = (groups(&id, rules)?, groups(&access, rules));
         let named = AccessToken::named_in(&id, rules, Duration::ZERO);
         if named == Err(TokenError::UnverifiedEmail) {
             return Err(TokenError::UnverifiedEmail.into());
         }
-        let mut user = AccessToken::verify(&tokens.access_token, keys, rules, now).or(named)?;
-        user.lacks_groups_claim = lists.iter().all(Option::is_none);
-        user.groups = Vec::from_iter(BTreeSet::from_iter(lists.into_iter().flatten().flatten()));
-        Ok(user)
+        match AccessToken::verify(&tokens.access_token, keys, rules, now) {
+            Ok(mut user) => {
+                user.lacks_groups_claim &= listed.is_none();
+                let all =
+                    BTreeSet::from_iter(user.groups.into_iter().chain(listed.unwrap_or_default()));
+                Ok(AccessToken {
+                    groups: Vec::from_iter(all),
+                    ..user
+                })
+            }
+            // These groups cannot be granted, and without them the user would escape the ACLs that deny one.
+            Err(why) if listed.is_none() && of_access != Ok(None) => Err(OpenIdError::Groups(why)),
+            Err(_) => Ok(named?),
+        }
     }
 
     /// Follows section 3.1.3.7. The audiences of the listener are trusted too.

@@ -39,6 +39,7 @@ scenario("a job shows its pending records and why it waits, and is paused and re
   await visitor.page.reload();
   await visitor.follow("Skip records");
   assert.match(await visitor.text(), /without the record at 0:1 of later/);
+  assert.match(await visitor.command(), /skip forward\.later 0:1 /);
   await visitor.press("Skip records");
   await until("state", "running");
 });

@@ -26,7 +26,7 @@ const habits = {
   okta: { user: EMAIL, id: () => ifScope("groups", { groups: ["team"] }), access: () => token({ aud: "api://default", sub: EMAIL }), needsHint: true },
   // The access token is opaque unless the request has an audience.
   auth0: { user: "00u1", id: () => ({}), access: () => (asked.has("audience") ? token({ aud: [asked.get("audience"), `${issuer}userinfo`], "https://example.com/groups": ["team"] }) : "a..b.c.d") },
-  google: { user: EMAIL, id: () => ({ azp: "console", ...email() }), access: () => "ya29.opaque", methods: ["client_secret_post"], lacksLogout: true },
+  google: { user: EMAIL, id: () => ({ azp: "console", ...email() }), access: () => (isVerified ? "ya29.opaque" : token({ aud: "kafka", email: EMAIL })), methods: ["client_secret_post"], lacksLogout: true },
 }[name];
 
 const provider = http.createServer(async (request, response) => {

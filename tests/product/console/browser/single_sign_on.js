@@ -95,10 +95,10 @@ scenario("a user with hundreds of groups keeps those that matter", async (visito
   assert.deepEqual(await visitor.page.locator("tbody a.name").allTextContents(), []);
 });
 
-scenario("the ID token names the user if the access token is for others, whose groups still count", async (visitor) => {
-  await signIn(visitor, { id: { sub: "bea" }, access: { aud: "other" } });
+scenario("the ID token names the user if the access token is for others, whose groups do not count", async (visitor) => {
+  await signIn(visitor, { id: { sub: "bea", groups: [] }, access: { aud: "other" } });
   assert.equal(await visitor.text(".who"), "bea");
-  assert.match(await visitor.text(), /orders/);
+  assert.doesNotMatch(await visitor.text(), /orders/);
 });
 
 scenario("a link cannot lead to another site afterwards", async (visitor) => {
@@ -116,7 +116,8 @@ scenario("a wrong state, nonce, issuer or audience fails", async (visitor) => {
     [{ id: { aud: "other" } }, /ID token is not for/],
     [{ access: { _claim_names: { groups: "src1" } } }, /does not list the user's groups/],
     [{ access: { sub: "admin" } }, /who has a password/],
-    [{ access: { aud: "other" }, id: { sub: "ANONYMOUS" } }, /stands for anonymous clients/],
+    [{ access: { aud: "other" } }, /ID token lacks the user's groups.*expected.audience/],
+    [{ access: { aud: "other" }, id: { sub: "ANONYMOUS", groups: [] } }, /stands for anonymous clients/],
   ]) {
     await begin(visitor, wanted);
     await visitor.follow("Go on");

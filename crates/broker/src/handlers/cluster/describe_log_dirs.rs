@@ -197,6 +197,10 @@ fn topics(
     requested: Option<&[DescribableLogDirTopic]>,
     reach: &AdminReach,
 ) -> Vec<Vec<DescribeLogDirsTopic>> {
+    // Health checks ask for each of their reports in this way.
+    if requested.is_some_and(<[_]>::is_empty) {
+        return vec![Vec::new(); call.broker.storage.directories.len()];
+    }
     let requested: Option<BTreeSet<(&str, i32)>> = requested.map(|topics| {
         let partitions = topics.iter().flat_map(|topic| {
             let numbers = topic.partitions.iter();

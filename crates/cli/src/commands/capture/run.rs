@@ -239,10 +239,14 @@ impl CreateCaptureArgs {
         );
         loop {
             if let Some(table) = patience.describe(&client, &job).await?.table() {
-                message!(
-                    "to query its table, run: duckdb -c \"{}\"",
-                    escaped(&table.query())
-                );
+                match table.query() {
+                    Some(query) => {
+                        message!("to query its table, run: duckdb -c \"{}\"", escaped(&query))
+                    }
+                    None => {
+                        message!("to query the table {name}, connect your engine to the catalog")
+                    }
+                }
                 return Ok(());
             }
             sleep(CHECK_INTERVAL).await;

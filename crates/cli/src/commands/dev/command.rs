@@ -90,12 +90,18 @@ impl DevArgs {
             }
             found => found?,
         };
-        let settings = self.settings(if has_schemas { &[] } else { &self.apply });
+        // A setting cannot list a name with a comma.
+        let needs_command = has_schemas || self.apply.iter().any(|it| it.contains(','));
+        let settings = self.settings(if needs_command { &[] } else { &self.apply });
         if self.temporary {
             let options = TemporaryOptions {
                 brokers: count.into(),
                 settings,
-                files: if has_schemas { self.apply } else { Vec::new() },
+                files: if needs_command {
+                    self.apply
+                } else {
+                    Vec::new()
+                },
                 reads_commands: self.control,
             };
             return options.run(&mut signals).await;
@@ -119,7 +125,7 @@ impl DevArgs {
                 brokers.push(plan.start(id)?);
             }
             wait_until_ready(&mut Vec::from_iter(&mut brokers), Duration::MAX).await?;
-            if has_schemas && is_new {
+            if needs_command && is_new {
                 brokers[0].apply(&self.apply).await.inspect_err(|_| {
                     let data = self.data.display();
                     message!("Correct the files of --apply, remove {data}, and start again.");

@@ -174,9 +174,10 @@ impl RegistryConnection {
         let url =
             parse_url(&format!("{}{path}", self.url)).map_err(|error| failed(error.to_string()))?;
         let (HttpSecurity { tls, authorization }, mut bytes) = (&self.security, Vec::new());
+        let header = authorization.iter().flat_map(HeaderValue::to_str);
         let sent = transfer_json(
             (method, &url),
-            authorization.as_ref(),
+            Vec::from_iter(header.map(|it| ("authorization".to_owned(), it.to_owned()))),
             body.map(Value::to_string),
             tls.as_ref(),
             |_, piece| {

@@ -1,9 +1,12 @@
 //! Pausing and resuming a job, and letting it skip records.
 
+use std::sync::OnceLock;
+
 use hyper::StatusCode;
 use maud::html;
 use ottla_client::Client;
 use ottla_client::admin::{JobChangeError, JobDescription, JobSkip};
+use ottla_protocol::Offset;
 
 use super::preview::Preview;
 use super::steps::{ConsoleAction, at_this_broker, named};
@@ -16,7 +19,8 @@ use crate::console::visit::PageRequest;
 
 pub(super) struct PauseJobAction<const PAUSES: bool>(String);
 
-pub(super) struct SkipRecordsAction(String);
+/// With the records that its review has found.
+pub(super) struct SkipRecordsAction(String, OnceLock<Vec<(i32, Offset)>>);
 
 impl<const PAUSES: bool> ConsoleAction for PauseJobAction<PAUSES> {
     const TITLE: &str = if PAUSES { "Pause job" } else { "Resume job" };
@@ -78,29 +82,35 @@ impl ConsoleAction for SkipRecordsAction {
     const HAS_FORM: bool = false;
 
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
-        Ok(SkipRecordsAction(visit.segment("name")?.to_owned()))
+        Ok(SkipRecordsAction(
+            visit.segment("name")?.to_owned(),
+            OnceLock::new(),
+        ))
     }
 
     async fn review(&self, visit: &PageRequest) -> Result<Preview, PageError> {
         let job = described(visit, &self.0).await?;
-        let what = JobSkip::plan(&job, &[])?.describe(&job.job);
+        let skip = JobSkip::plan(&job, &[])?;
+        let what = skip.describe(&job.job);
+        if let JobSkip::Records(records) = skip {
+            self.1.get_or_init(|| records);
+        }
         Ok(Preview::of(
             html! { p { "The job " (named(&self.0)) " will continue without " (what) ". This cannot be undone." } },
         ))
     }
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
-        at_this_broker(
-            visit,
-            ShellCommand::new("ottla job skip")
-                .name(&self.0)
-                .flag("--yes"),
-        )
+        let command = ShellCommand::new("ottla job skip").name(&self.0);
+        let records = self.1.get().into_iter().flatten();
+        let command = records.fold(command, |all, it| all.name(&format!("{}:{}", it.0, it.1)));
+        at_this_broker(visit, command.flag("--yes"))
     }
 
     async fn run(&self, visit: &PageRequest) -> Result<String, PageError> {
+        let records = self.1.get().cloned().unwrap_or_default();
         change(visit, &self.0, |client, job| async move {
-            let skip = JobSkip::plan(&job, &[])?;
+            let skip = JobSkip::plan(&job, &records)?;
             client.admin().skip_in_job(job, &skip).await
         })
         .await

@@ -5,6 +5,7 @@ use std::slice;
 use maud::{Markup, html};
 use ottla_client::admin::{NewPartitions, NewTopic};
 use ottla_client::text::quantities::without_unit;
+use ottla_dead_letters::ledger_topic;
 use ottla_metadata::topic_name::internal_topic_contents;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 
@@ -211,11 +212,15 @@ impl ConsoleAction for DeleteTopicAction {
         let failing = dead_letter_topics(visit)
             .into_iter()
             .filter(|it| it.1 == self.0 && !it.0.starts_with(ID_PREFIX));
+        let is_ledger = dead_letter_topics(visit)
+            .iter()
+            .any(|it| ledger_topic(&it.1) == self.0);
         let effects = html! {
             p { "The topic " (named(&self.0)) " will be deleted, including all records in its " (partitions) ". This cannot be undone." }
             @if let Some(groups) = readers.describe(&self.0) { (warning(&format!("This topic is read by {groups}."))) }
             @for job in &jobs { (warning(&format!("Note that {job}."))) }
             @for (group, _) in failing { (warning(&format!("This topic holds the dead letters of group {}.", shown(&group)))) }
+            @if is_ledger { (warning("This topic records which dead letters have been handled. Without it, they can be redriven again.")) }
             @if !readers.is_complete { (warning("Some groups could not be checked, so they may still be reading \
                  this topic.")) }
         };

@@ -151,7 +151,7 @@ fn form(visit: &PageRequest, topic: &str, choices: &ValueChoices, preview: &Mark
             @if !choices.messages.is_empty() {
                 (choice_field("message", "Message", &Vec::from_iter(choices.messages.iter().map(|it| (it, it))), field("message")))
             }
-            (area_field("value", "Value", (if visit.is_change() { field("value") } else { &choices.example }, 8), ""))
+            (area_field("value", "Value", (if visit.is_change() { field("value") } else { &choices.example }, 8), if choices.example.is_empty() { "" } else { "Replace the values of the example with your own." }))
             .pair {
                 (format_field(RecordPart::Value, "Value format"))
                 (line_field("partition", "Partition", field("partition"), "Leave this empty to choose it by the key."))

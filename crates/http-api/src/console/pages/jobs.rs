@@ -154,9 +154,9 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
                 (fact("Last commit", time(table.committed_ms)))
             }
         }
-        @if let Some(table) = job.table() {
+        @if let Some(query) = job.table().and_then(|it| it.query()) {
             p.footnote { "To query the table:" }
-            (command(&ShellCommand::new("duckdb").option("-c", table.query())))
+            (command(&ShellCommand::new("duckdb").option("-c", query)))
         }
         (listing.render("partition", html! {}, |(index, JobPartition { leader, status })| html! {
             td.number { (index) }
