@@ -237,6 +237,11 @@ impl MetadataImage {
         self.names.values().filter_map(|id| self.topics.get(id))
     }
 
+    /// This takes less time than [`topics`](Self::topics).
+    pub fn topics_in_any_order(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
+        self.topics.values()
+    }
+
     /// The topics from this name on, ordered by name.
     pub fn topics_from<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Arc<TopicImage>> {
         let from_name = (Bound::Included(name), Bound::Unbounded);

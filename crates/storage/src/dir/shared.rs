@@ -53,6 +53,8 @@ pub(crate) enum LogSlot {
 }
 
 pub(crate) struct DirShared {
+    /// The result of the last search for saved copies of logs, unless one has been made since.
+    pub(crate) saved_copies: Mutex<Option<Vec<PathBuf>>>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) path: PathBuf,
     pub(crate) meta: DirectoryMeta,
@@ -123,6 +125,7 @@ impl DirShared {
         journal: StateJournal,
     ) -> DirShared {
         DirShared {
+            saved_copies: Mutex::default(),
             disk,
             path: path.to_owned(),
             meta_file: Mutex::default(),

@@ -46,6 +46,7 @@ impl Log {
             small_file::replace(disk, &unfinished.join(NOTE_FILE), note.as_bytes())?;
             disk.sync_dir(&unfinished)?;
             disk.rename(&unfinished, &saved)?;
+            *dir.saved_copies.lock() = None;
         }
         disk.sync_dir(&dir.path)?;
         Ok(saved)
@@ -89,14 +90,25 @@ impl LogDir {
     /// # Errors
     /// The disk fails.
     pub fn saved_copies(&self) -> io::Result<Vec<PathBuf>> {
+        let mut known = self.shared.saved_copies.lock();
+        // Every health check asks, and the directory can have many thousands of logs. Operators delete copies at any time.
+        let candidates = match known.take() {
+            Some(paths) => paths,
+            None => {
+                let strays = self
+                    .log_names()?
+                    .into_iter()
+                    .filter(|it| it.ends_with(STRAY_DIRECTORY));
+                strays.map(|it| self.path().join(it)).collect()
+            }
+        };
         let mut saved = Vec::new();
-        for name in self.log_names()? {
-            let path = self.path().join(&name);
-            if name.ends_with(STRAY_DIRECTORY) && self.shared.disk.exists(&path.join(NOTE_FILE))? {
+        for path in candidates {
+            if self.shared.disk.exists(&path.join(NOTE_FILE))? {
                 saved.push(path);
             }
         }
-        Ok(saved)
+        Ok(known.insert(saved).clone())
     }
 }
 

@@ -86,7 +86,7 @@ fn placement(image: &MetadataImage, outages: BTreeMap<i32, String>) -> Placement
         ..PlacementReport::default()
     };
     let mut moved = Vec::new();
-    for topic in image.topics() {
+    for topic in image.topics_in_any_order() {
         for (placed, partition) in topic.partitions.iter().zip(0..) {
             moved.extend(
                 placed
