@@ -22,6 +22,16 @@ const CONTAINER: [&str; 2] = [
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 ];
 const TOKEN_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
+const DETAILS: [&str; 8] = [
+    TOKEN_FILE,
+    "AWS_SESSION_TOKEN",
+    "AWS_ROLE_ARN",
+    "AWS_ROLE_SESSION_NAME",
+    "AWS_DEFAULT_REGION",
+    "AWS_REGION",
+    "AWS_ENDPOINT_URL_STS",
+    "AWS_METADATA_ENDPOINT",
+];
 
 type Profile = BTreeMap<String, String>;
 
@@ -120,9 +130,16 @@ impl AwsEnvironment {
                 ..Default::default()
             };
             // The bucket is never used.
-            let mut builder = object_store::aws::AmazonS3Builder::from_env()
+            let mut builder = object_store::aws::AmazonS3Builder::new()
                 .with_bucket_name("none")
                 .with_retry(retry);
+            // Unlike the library, AWS's own ones ignore empty variables.
+            for name in FIRST.into_iter().chain(CONTAINER).chain(DETAILS) {
+                if let (Ok(key), Some(value)) = (name.to_ascii_lowercase().parse(), variable(name))
+                {
+                    builder = builder.with_config(key, value);
+                }
+            }
             if let Some(url) = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT") {
                 builder = builder.with_metadata_endpoint(url.trim_end_matches('/'));
             }

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import botocore.session
 from botocore.auth import SigV4Auth
@@ -153,6 +154,26 @@ def nessie(lab: Lab) -> None:
         site.ottla("job resume spread --from earliest --yes")
     check(counts == ["3"] * 8, "each of eight new tables has the first commits of all three writers", counts)
 
+    def branch(method: str, path: str = "", body: object = None) -> Any:
+        server = http.client.HTTPConnection("127.0.0.1", NESSIE)
+        server.request(method, f"/api/v2/trees/main{path}", body and json.dumps(body), {"content-type": "application/json"})
+        return json.load(server.getresponse())["reference"]
+
+    site.ottla("capture flush spread")
+    earlier = branch("GET")
+    for partition in range(3):
+        site.ottla(f"produce spread -p {partition} --value 2")
+    site.ottla("capture flush spread")
+    branch("PUT", f"@{branch('GET')['hash']}", earlier)
+    site.ottla("capture flush spread")
+    snapshot = catalog.load_table("ottla.spread").current_snapshot()
+    check(bool(snapshot and snapshot.summary and snapshot.summary["total-records"] == "6"), "a flush after a rollback waits for all writers")
+    site.ottla("job resume spread --from latest --yes")
+    site.ottla("capture flush spread")
+    branch("PUT", f"@{branch('GET')['hash']}", earlier)
+    flushed = subprocess.run([lab.program, "capture", "flush", "spread", "-b", lab.bootstrap], capture_output=True, text=True, check=False)
+    check("rolled back" in flushed.stderr, "a rollback past `job resume --from` makes the capture wait", flushed)
+
 
 def s3_tables(lab: Lab) -> None:
     """Imitates S3 Tables: botocore checks each signature, and Nessie chooses the location."""
@@ -185,6 +206,7 @@ def slow_catalog(lab: Lab) -> None:
     start_nessie(lab, "s3://bucket/warehouse")
     start_proxy(NESSIE, delay)
     settings = [f"ottla.capture.catalog.uri=http://127.0.0.1:{PROXY}/iceberg", "ottla.capture.threads=1"]
+    settings.append("ottla.capture.catalog.namespace=lake.raw")
     site = Site(lab, settings, "s3://bucket/tables", {**AWS, "AWS_ENDPOINT": f"http://127.0.0.1:{MINIO}"})
     site.ottla("topic create events --partitions 3")
     site.ottla("capture create plain --topic events --writers 3 --every 1s")

@@ -110,7 +110,7 @@ def main(lab: Lab) -> None:
     listing = "topic list --command-config FILE"
     (lab.directory / "credentials").write_text("[team]\naws_access_key_id = TEAM\naws_secret_access_key = secret-of-TEAM\n")
     for key, properties, variables in [
-        ("INSTANCE", BEARER, {}),
+        ("INSTANCE", BEARER, {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}),
         ("OWN", MSK, {"AWS_ACCESS_KEY_ID": "OWN", "AWS_SECRET_ACCESS_KEY": "secret-of-OWN"}),
         ("TEAM", MSK + MODULE.format('awsProfileName="team"'), {"AWS_SHARED_CREDENTIALS_FILE": str(lab.directory / "credentials")}),
         ("ROLE", MSK + MODULE.format('awsRoleArn="arn:aws:iam::1:role/reader"'), {}),
@@ -126,15 +126,18 @@ def main(lab: Lab) -> None:
     expect("awsRoleARN", "a misspelled option is refused", ottla(listing, IAM, MSK + MODULE.format('awsRoleARN="a"')))
 
     create = "--source-config FILE --topic orders --source-cluster-id q1Sh-9_ISia_zwGINzRvyQ"
-    ottla(f"link create other --source localhost:9198 --prefix other. {create}", properties=MSK)
+    ottla(f"link create other --source localhost:9198 --prefix other. {create}", properties=MSK + MODULE.format(""))
     expect("ottla.link.aws.allowed.hosts", "a link cannot use the brokers' identity at another address", ottla("link describe other"))
-    ottla(f"link create msk --source {IAM} --prefix msk. {create}", properties=MSK)
+    ottla(f"link create msk --source {IAM} --prefix msk. {create}", properties=MSK + MODULE.format(""))
     copies("msk.orders", "first")
     time.sleep(15)
     copies("msk.orders", "later")
     tokens = len(set(re.findall(r"accepted INSTANCE (\w+)", log.read_text())))
     check(tokens > 3, f"the link copies across the expiry of tokens that last six seconds ({tokens} were accepted)")
     check(not re.search("secret-of|to/ken|X-Amz", (lab.directory / "ottla.log").read_text()), "the log has no credential")
+
+    ottla(f"link alter msk --source {IAM},{IAM}")
+    expect("a link needs it for IAM", "a link that has lost its options does not sign in", ottla("link describe msk"))
 
     output = ottla(f"link create hub --source {HUB} --topic orders --group * --acls --quotas")
     expect("with 1 mirror", "a link to a source with the requests of Event Hubs is created", output)
@@ -144,6 +147,17 @@ def main(lab: Lab) -> None:
     ottla("link resume hub")
     copies("orders", "after")
     check(ottla("consume orders -f earliest -e") == "first\nlater\nbefore\nafter\n", "it copies all records, also after a pause")
+    ottla("topic delete orders --yes", PLAIN)
+    until("the topic is created again", lambda: "created" in ottla("topic create orders", PLAIN).lower())
+    ottla("produce orders --value new", PLAIN)
+    until("the mirror stops", lambda: "rejoin" in ottla("link describe hub"))
+    output = ottla("link rejoin hub --yes")
+    until(f"the mirror has the new topic ({output})", lambda: ottla("consume orders -f earliest -e") == "new\n", 20)
+    ottla("link alter hub --unset acls,quotas,groups")
+    output = ottla("link promote hub --topic orders --yes")
+    time.sleep(6)
+    described = ottla("link describe hub")
+    check("promoted" in described and "already exists" not in described, "it rejoins, and is promoted without a problem", output + described)
 
 
 with uninterrupted_cleanup() as cleanup:

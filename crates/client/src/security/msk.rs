@@ -53,6 +53,12 @@ impl MskLogin {
         settings: &SecuritySettings,
         module: Option<&LoginModule>,
     ) -> Result<MskLogin, SecurityError> {
+        // A link loses it when its address changes, and must not turn into another identity then.
+        if module.is_none() && settings.aws_hosts.is_some() {
+            return Err(SecurityError::AwsOption(
+                "a link needs it for IAM: give it with `ottla link alter --source-config`",
+            ));
+        }
         // A misspelled option would sign in as another identity.
         let mut names = module.iter().flat_map(|it| it.options.keys());
         if let Some(name) = names.find(|it| !OPTIONS.contains(&it.as_str())) {

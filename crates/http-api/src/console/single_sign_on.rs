@@ -16,7 +16,6 @@ use ottla_security::oauth::open_id::{
 };
 use ottla_security::principal::Principal;
 use ottla_security::secret::Secret;
-use ottla_security::session_token::SessionClaims;
 
 use super::cookies::ConsoleCookie;
 use super::layout::{brand, document, html_response, redirect};
@@ -31,6 +30,8 @@ pub(super) const SIGN_OUT: &str = "/ui/oidc/sign-out";
 pub(super) const PATHS: [&str; 3] = [START, CALLBACK_PATH, SIGN_OUT];
 /// Browsers drop a cookie that has more than 4,096 bytes with its name.
 const TOKEN_BYTES_MAX: usize = 3900;
+/// For the cookies and the link of one response. By default, nginx fails if all headers together have more than 4,096 bytes.
+const RESPONSE_BYTES_MAX: usize = 3200;
 const NEXT_BYTES_MAX: usize = 1000;
 const REASON_CHARACTERS_MAX: usize = 300;
 
@@ -46,7 +47,8 @@ struct SignedIn {
     user: String,
     /// Of the session.
     token: String,
-    id_token: Secret,
+    /// It is `None` if there is no room for it.
+    id_token: Option<Secret>,
     /// The page that the user wanted.
     next: String,
 }
@@ -151,10 +153,10 @@ impl SignInStep<'_> {
             SET_COOKIE,
             ConsoleCookie::Session.header(services, connection, (&token, self.settings.session_ms)),
         );
-        // A token that a cookie cannot hold also must not leave an earlier one there.
-        let hint = Some(id_token.expose())
-            .filter(|it| it.len() <= TOKEN_BYTES_MAX && it.bytes().all(|it| it.is_ascii_graphic()));
-        let hint = hint.map_or(("", 0), |it| (it, self.settings.session_ms));
+        // Without one, the cookie of an earlier sign-in is removed.
+        let hint = id_token
+            .as_ref()
+            .map_or(("", 0), |it| (it.expose(), self.settings.session_ms));
         headers.append(
             SET_COOKIE,
             ConsoleCookie::IdToken.header(services, connection, hint),
@@ -202,18 +204,22 @@ impl SignInStep<'_> {
             .sign_in
             .claims_of_tokens((&pending, &tokens), settings, clock.now_ms())
             .await?;
-        let sealed = |claims: &SessionClaims| {
-            Some(claims.seal(secret, &settings.credentials()))
-                .filter(|it| it.len() <= TOKEN_BYTES_MAX)
-        };
-        let token = sealed(&claims).or_else(|| {
+        let room = RESPONSE_BYTES_MAX - pending.next.len();
+        let id_token =
+            Some(tokens.id_token).filter(|it| it.expose().bytes().all(|it| it.is_ascii_graphic()));
+        let id_bytes = id_token.as_ref().map_or(0, |it| it.expose().len());
+        let mut token = claims.seal(secret, &settings.credentials());
+        if token.len() + id_bytes > room {
             claims.keep_groups(&named_groups(&image));
-            sealed(&claims)
-        });
+            token = claims.seal(secret, &settings.credentials());
+        }
+        if token.len() > TOKEN_BYTES_MAX {
+            return Err(SingleSignOnError::TooManyGroups);
+        }
         Ok(SignedIn {
             user: claims.user,
-            token: token.ok_or(SingleSignOnError::TooManyGroups)?,
-            id_token: tokens.id_token,
+            id_token: id_token.filter(|_| token.len() + id_bytes <= room),
+            token,
             next: pending.next,
         })
     }

@@ -167,10 +167,13 @@ impl RestCatalog {
         table: &TableMetadata,
     ) -> Result<Option<LoadedTable>, CatalogError> {
         // If this fails, the namespace exists, or the next request says what is wrong.
-        let namespace = json!({"namespace": Vec::from_iter(self.settings.namespace.split('.')), "properties": {}});
-        match self.call("", Some(namespace)).await {
-            Ok(_) | Err(CatalogError::Denied(..)) => {}
-            Err(error) => return Err(error),
+        let levels = Vec::from_iter(self.settings.namespace.split('.'));
+        for depth in 1..=levels.len() {
+            let namespace = json!({"namespace": levels[..depth], "properties": {}});
+            match self.call("", Some(namespace)).await {
+                Ok(_) | Err(CatalogError::Denied(..)) => {}
+                Err(error) => return Err(error),
+            }
         }
         table_in(
             self.call(

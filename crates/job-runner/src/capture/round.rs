@@ -135,6 +135,17 @@ impl Writer<'_> {
             Some(table) => table,
             None => self.create(&source).await?,
         };
+        // In Nessie, a rollback also restores the position. To apply `--from latest` again would skip records.
+        let is_before_start =
+            |it: &LoadedTable| it.metadata.standing(&source) == Ok(TableStanding::Restarted);
+        if self.definition.has_catalog && is_before_start(&table) && self.has_begun(&source).await?
+        {
+            // Another writer may just have applied it.
+            table = self.table.reload().await?;
+            if is_before_start(&table) {
+                return Err(TableError::RolledBack.into());
+            }
+        }
         if table.metadata.is_unnumbered() {
             table = self.add_columns(table, self.first_columns().await?).await?;
         }
@@ -163,12 +174,17 @@ impl Writer<'_> {
         Err(CaptureError::Contended)
     }
 
-    async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, CaptureError> {
-        let (broker, committed) = (&self.job.runner.broker, self.group_offsets().await?);
-        if committed.values().any(|it| {
+    /// Whether a table has already had the start that the job was last given.
+    async fn has_begun(&self, source: &CaptureSource) -> Result<bool, CaptureError> {
+        Ok(self.group_offsets().await?.values().any(|it| {
             let first = it.metadata.split(' ').next();
             first.and_then(|it| it.parse().ok()) >= Some(source.restart_ms)
-        }) {
+        }))
+    }
+
+    async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, CaptureError> {
+        let broker = &self.job.runner.broker;
+        if self.has_begun(source).await? {
             return Err(CaptureError::Dropped);
         } else if self.job.name.partition != 0 {
             return Err(CaptureError::NotCreatedYet);

@@ -80,7 +80,7 @@ pub(crate) fn topic_action(
     }
     let is_related = id == source.id
         || source.copied_id == Some(id)
-        || own.is_some_and(|it| it.source_id == Some(source.id));
+        || own.is_some_and(|it| it.source_id.unwrap_or(TopicId::ZERO) == source.id);
     let is_shared = is_related && mirror.is_none_or(|it| !it.is_mirror);
     match source.role {
         SourceRole::Writable if is_shared && source.is_promoted => TopicAction::Fence,

@@ -314,8 +314,10 @@ async fn find_shared_end(
         .ok_or(LinkError::NoSuchPartition)?;
     let asked = [(in_source.clone(), epoch, described.leader_epoch)];
     let found = epoch_ends(source, described.leader.ok_or(LinkError::NoLeader)?, &asked).await?;
+    let Some(mut found) = found else {
+        return Ok(Offset::ZERO);
+    };
     let epoch_end = found
-        .unwrap_or_default()
         .remove(&in_source)
         .unwrap_or(Err(ErrorCode::UnknownServerError));
     let shared = shared_end(end, Some(epoch_end.map_err(cannot_read)?));

@@ -101,6 +101,17 @@ scenario("the ID token names the user if the access token is for others, whose g
   assert.doesNotMatch(await visitor.text(), /orders/);
 });
 
+scenario("the headers of a sign-in fit the default buffer of nginx", async (visitor) => {
+  for (const count of [0, 12, 16, 25, 45, 60]) {
+    const groups = Array.from({ length: count }, () => crypto.randomUUID());
+    const link = await begin(visitor, { id: { groups }, access: { groups } });
+    const headers = await (await visitor.page.request.get(link)).headersArray();
+    assert.ok(headers.some((it) => it.name.toLowerCase() === "refresh"));
+    assert.ok(headers.map((it) => `${it.name}: ${it.value}\r\n`).join("").length < 4000, `${count} groups`);
+    await visitor.page.context().clearCookies();
+  }
+});
+
 scenario("a link cannot lead to another site afterwards", async (visitor) => {
   await signIn(visitor, {}, "/ui/sign-in?next=//other.example/ui/", "/ui/");
 });

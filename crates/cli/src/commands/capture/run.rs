@@ -325,23 +325,22 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
     let exception = held.map_or(String::new(), |(partition, offset)| {
         format!(", except for those after an open transaction, such as at offset {offset} of {partition}: flush again when it has ended")
     });
-    let flush_of = |it: &JobDescription| it.table().and_then(|it| it.flush.clone());
-    let earlier = flush_of(&client.admin().describe_job(job.clone()).await?);
-    update(
-        client,
-        job,
-        &[(FLUSH, Some(clock::system().now_ms().to_string()))].into(),
-    )
-    .await?;
+    let own = clock::system().now_ms().to_string();
+    update(client, job, &[(FLUSH, Some(own.clone()))].into()).await?;
     let (mut patience, mut progress) = (Patience::default(), None);
-    // The metadata of an offset begins with the time of the last restart that the table has seen.
     let group = ConfigResource::Group(job.group());
-    let configs = client.admin().describe_configs(&group, false).await?;
-    let restart_ms = configs
-        .iter()
-        .find(|it| it.name == RESTART)
-        .and_then(|it| it.value.as_ref()?.split_once(':')?.0.parse::<i64>().ok());
     loop {
+        let configs = client.admin().describe_configs(&group, false).await?;
+        let config = |name| configs.iter().find(|it| it.name == name)?.value.as_ref();
+        // The metadata of an offset begins with the time of the last restart that the table has seen.
+        let restart_ms = config(RESTART).and_then(|it| it.split_once(':')?.0.parse::<i64>().ok());
+        // The offsets can be from before someone changed the table, until each writer has loaded it for this flush or a later one.
+        let later = config(FLUSH).filter(|it| Some(*it) != job.configs.get(FLUSH));
+        let described = patience.describe(client, job).await?;
+        let is_checked = described.partitions.iter().all(|it| {
+            let seen = it.status.table.as_ref().and_then(|it| it.flush.as_ref());
+            seen.is_some_and(|it| *it == own || Some(it) == later)
+        });
         let committed = client.admin().group_offsets(&job.group()).await?;
         let next = |partition| {
             committed
@@ -358,11 +357,7 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
                 next(partition).map_or(end.0.max(1).unsigned_abs(), |it| scan::span(&(it..*end)))
             })
             .sum();
-        // The offsets can be from before someone removed the table.
-        let described = patience.describe(client, job).await?;
-        if left == 0
-            && (earlier.is_none() || flush_of(&described).is_some_and(|it| Some(it) != earlier))
-        {
+        if left == 0 && is_checked {
             message!(
                 "the table of {} has all records of {}{exception}",
                 job.name,
