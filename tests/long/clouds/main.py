@@ -154,7 +154,7 @@ def main(lab: Lab) -> None:
     output = ottla("link rejoin hub --yes")
     until(f"the mirror has the new topic ({output})", lambda: ottla("consume orders -f earliest -e") == "new\n", 20)
     ottla("link alter hub --unset acls,quotas,groups")
-    output = ottla("link promote hub --topic orders --yes")
+    output = ottla("link promote hub --topic orders")
     time.sleep(6)
     described = ottla("link describe hub")
     check("promoted" in described and "already exists" not in described, "it rejoins, and is promoted without a problem", output + described)

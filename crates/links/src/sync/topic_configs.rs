@@ -24,6 +24,8 @@ pub(super) struct ConfigChanges {
     pub(super) altered: Vec<(String, Vec<AlterConfigOp>)>,
     /// The topics that get a job, which must not run on both sides.
     pub(super) paused: Vec<String>,
+    /// The source does not serve the request for configs.
+    pub(super) are_unknown: bool,
     unknown_configs: BTreeSet<String>,
     untiered: Vec<String>,
     short_lived: Vec<String>,
@@ -52,6 +54,10 @@ impl ConfigChanges {
         }
         wanted.retain(|name, _| !is_job_config(name));
         wanted.extend(self.tiering_configs(round, name, source));
+        // After a promotion, this cluster's default could delete records that the source would have kept.
+        if self.are_unknown && !round.link.has_own_retention {
+            wanted.insert("retention.ms".to_owned(), "-1".to_owned());
+        }
         wanted
     }
 
@@ -71,6 +77,12 @@ impl ConfigChanges {
     }
 
     pub(super) fn add_notes(&self, round: &mut Round<'_>) {
+        let note = "the source does not describe the configs of its topics, so set the retention and the cleanup policy of each \
+                    mirror when you promote it";
+        round
+            .report
+            .notes
+            .extend(self.are_unknown.then(|| note.to_owned()));
         let unknown = Vec::from_iter(self.unknown_configs.iter().cloned());
         for (text, names) in [
             (
@@ -152,6 +164,9 @@ impl ConfigChanges {
     }
 
     pub(super) fn update(&mut self, round: &Round<'_>, here: &TopicImage, source: &[ConfigEntry]) {
+        if self.are_unknown {
+            return;
+        }
         let wanted = self.wanted_configs(round, source);
         // The source describes values in their normal form.
         let described = round

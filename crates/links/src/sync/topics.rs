@@ -43,8 +43,6 @@ struct TopicChanges {
     orphans: Vec<Arc<TopicImage>>,
     configs: ConfigChanges,
     skipped_mirrors: Vec<String>,
-    /// The source does not serve the request for them.
-    lacks_configs: bool,
 }
 
 /// Also finds the round's followed topics. An error means that the source cannot be read.
@@ -74,7 +72,7 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
         let names = Vec::from_iter(some.iter().map(|it| &*it.name));
         let configs = match source.admin().describe_topic_configs(&names, &[]).await {
             Err(error) if error.is_unsupported() => {
-                changes.lacks_configs = true;
+                changes.configs.are_unknown = true;
                 BTreeMap::from_iter(names.iter().map(|it| ((*it).to_owned(), Vec::new())))
             }
             configs => BTreeMap::from_iter(configs?),
@@ -115,11 +113,6 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
     }
     round.report.leads_shared_topics = changes.has_writable;
     changes.configs.add_notes(round);
-    let note = "the source does not describe the configs of its topics, so set the retention and the cleanup policy of each mirror when you promote it";
-    round
-        .report
-        .notes
-        .extend(changes.lacks_configs.then(|| note.to_owned()));
     if !changes.skipped_mirrors.is_empty() {
         let names = Vec::from_iter(
             changes
@@ -273,10 +266,7 @@ impl TopicChanges {
                     .configs
                     .initial_configs(round, &name, configs)
                     .into_iter();
-                // This cluster's default could delete records after a promotion, which the source would have kept.
-                let is_endless = self.lacks_configs && !round.link.has_own_retention;
                 let configs = wanted
-                    .chain(is_endless.then(|| ("retention.ms".to_owned(), "-1".to_owned())))
                     .chain(as_mirror.map(|it| (it.0.to_owned(), it.1)))
                     .collect();
                 self.created.push(NewTopic {
@@ -293,9 +283,7 @@ impl TopicChanges {
                 round
                     .followed
                     .insert(Arc::clone(&topic.name), Arc::clone(topic));
-                if !self.lacks_configs {
-                    self.configs.update(round, here, configs);
-                }
+                self.configs.update(round, here, configs);
                 let grown = NewPartitions {
                     topic: name,
                     total: partitions,
