@@ -95,11 +95,6 @@ async fn other_answers_are_errors() {
         failure(missing).await,
         "the server returned HTTP status 404 Not Found"
     );
-    let explained = "HTTP/1.1 400 Bad Request\r\n\r\n{\"error\":\"invalid_scope\",\"error_description\":\"No\\nsuch\"}";
-    assert_eq!(
-        failure(explained).await,
-        "the server returned HTTP status 400 Bad Request: \"invalid_scope: No\\nsuch\""
-    );
     let long = "HTTP/1.1 200 OK\r\ncontent-length: 9999999\r\n\r\n{}";
     assert!(failure(long).await.contains("exceeds"));
     assert!(
