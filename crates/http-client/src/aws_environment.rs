@@ -22,6 +22,7 @@ const CONTAINER: [&str; 2] = [
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 ];
 const TOKEN_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
+#[cfg(not(ottla_sim))]
 const DETAILS: [&str; 8] = [
     TOKEN_FILE,
     "AWS_SESSION_TOKEN",
