@@ -4,7 +4,7 @@
 //! values, it gets a new one. Columns are never removed. A column is renamed only to a name that is new to it, so that records
 //! of older versions do not rename it back.
 
-use ottla_schema::{COLUMNS_MAX, DataField, DataType, TypeRules, UnionRole};
+use ottla_schema::{COLUMNS_MAX, DataField, DataType, TypeRules, UnionRole, short_name};
 
 use crate::columns::{
     Column, ColumnType, NestedType, TableColumns, primitive_name, primitive_type,
@@ -12,7 +12,7 @@ use crate::columns::{
 use crate::error::TableError;
 
 /// Among the sources, it marks a struct that has a field for each branch of a union. Any other struct of Avro is marked with
-/// `#` and the name of its record.
+/// `#` and the full name of its record. Release 0.3.0 has left out the namespace.
 const UNION_MARK: &str = "#union#";
 /// Among the sources, it stands before the origin of a field.
 const ORIGIN_MARK: &str = "#@";
@@ -153,25 +153,53 @@ impl TableColumns {
         field: &'a DataField,
     ) -> Vec<Slot<'a>> {
         let whole = Slot::of(position, field);
-        let (UnionRole::Union, DataType::Struct(branches)) = (&field.union, &field.data_type)
-        else {
-            return vec![whole];
-        };
         let names = || field.aliases.iter().chain([&field.name]);
         let known = columns
             .iter()
             .filter(|column| names().any(|it| self.has_source(column, it)));
+        let Some(first) = known.clone().next() else {
+            return vec![whole];
+        };
+        // This name does not change when the field is renamed.
+        let first_name = &self.sources[&first.id][0];
+        let beside = |full_name: &str, data_type: &'a DataType| Slot {
+            source: format!("{first_name}|{full_name}"),
+            name: format!("{}_{}", field.name, short_name(full_name)),
+            aliases: &[],
+            origin: None,
+            data_type,
+            union: UnionRole::Branch(full_name.to_owned()),
+            ..Slot::of(position, field)
+        };
+        let has_column =
+            |slot: &Slot<'_>| columns.iter().any(|it| self.has_source(it, &slot.source));
+        let branches = match (&field.union, &field.data_type) {
+            (UnionRole::Union, DataType::Struct(branches)) => branches,
+            (UnionRole::Branch(name), record @ DataType::Struct(_)) => {
+                return vec![
+                    Some(beside(name, record))
+                        .filter(has_column)
+                        .unwrap_or(whole),
+                ];
+            }
+            _ => return vec![whole],
+        };
+        let full_name = |branch: &'a DataField| branch.origin.as_ref().unwrap_or(&branch.name);
         let kept = known.clone().find_map(|column| {
+            let sources = self.sources[&column.id].iter();
+            let records = sources.filter(|it| !it.starts_with(ORIGIN_MARK));
+            let records = Vec::from_iter(records.filter_map(|it| it.strip_prefix('#')));
             let fitting = branches.iter().enumerate().filter(|(_, it)| {
-                let is_same_record = || self.has_source(column, &format!("#{}", it.name));
+                let is_same_record = || {
+                    records.iter().any(|name| short_name(name) == it.name)
+                        && !has_column(&beside(full_name(it), &it.data_type))
+                };
                 can_hold(&column.column_type, &it.data_type)
                     && (column.column_type.fields().is_none() || is_same_record())
             });
-            let is_exact = |it: &DataField| {
-                primitive_name(&it.data_type)
-                    .map(ColumnType::Primitive)
-                    .as_ref()
-                    == Some(&column.column_type)
+            let is_exact = |it: &'a DataField| match primitive_name(&it.data_type) {
+                Some(name) => column.column_type == ColumnType::Primitive(name),
+                None => records.contains(&full_name(it).as_str()),
             };
             Some(fitting.min_by_key(|it| !is_exact(it.1))?.0)
         });
@@ -179,30 +207,20 @@ impl TableColumns {
         else {
             return vec![whole];
         };
-        // This name does not change when the field is renamed.
-        let first_name = known
-            .clone()
-            .next()
-            .map_or(&field.name, |it| &self.sources[&it.id][0]);
         let slot = |(index, branch): (usize, &'a DataField)| {
-            let own = Slot {
-                branch: Some(index),
-                data_type: &branch.data_type,
-                union: UnionRole::Branch(branch.name.clone()),
-                ..Slot::of(position, field)
+            let slot = beside(full_name(branch), &branch.data_type);
+            let slot = if index == kept {
+                Slot {
+                    data_type: slot.data_type,
+                    union: slot.union,
+                    ..Slot::of(position, field)
+                }
+            } else {
+                slot
             };
-            if index == kept {
-                return own;
-            }
             Slot {
-                source: format!(
-                    "{first_name}|{}",
-                    branch.origin.as_ref().unwrap_or(&branch.name)
-                ),
-                name: format!("{}_{}", field.name, branch.name),
-                aliases: &[],
-                origin: None,
-                ..own
+                branch: Some(index),
+                ..slot
             }
         };
         branches.iter().enumerate().map(slot).collect()
@@ -328,7 +346,7 @@ impl TableColumns {
                 let NestedType::Struct { fields: branches } = &mut **nested else {
                     unreachable!("only a struct fits as a union")
                 };
-                let only = [DataField::new(name, slot.data_type.clone())];
+                let only = [DataField::of_branch(name, slot.data_type.clone())];
                 Binding::InUnion(self.bind_struct(branches, &only, &[]))
             }
             (_, column_type) => self.bind_type(column_type, slot.data_type),

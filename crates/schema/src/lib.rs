@@ -42,5 +42,6 @@ pub use schema::{
 pub use source_place::{SourceTextCheck, SourceTexts, TextKind};
 pub use typed::{
     COLUMNS_MAX, DataField, DataType, DataValue, DecodedValue, TypeRules, UnionRole, ValueType,
+    short_name,
 };
 pub use wire::{RecordPart, SchemaName};

@@ -102,7 +102,7 @@ pub struct DataField {
 pub enum UnionRole {
     #[default]
     None,
-    /// The type would have this name as a branch.
+    /// The type would be the branch with this full name.
     Branch(String),
     /// The type is a struct with a field for each branch.
     Union,
@@ -206,6 +206,19 @@ impl DataField {
             union: UnionRole::None,
         }
     }
+
+    /// The field for the branch of a union that has this full name.
+    pub fn of_branch(full_name: &str, data_type: DataType) -> DataField {
+        DataField {
+            origin: Some(full_name.to_owned()),
+            ..DataField::new(short_name(full_name), data_type)
+        }
+    }
+}
+
+/// A type's name without its namespace.
+pub fn short_name(full_name: &str) -> &str {
+    full_name.rsplit('.').next().unwrap_or_default()
 }
 
 impl DataValue<'_> {

@@ -207,6 +207,72 @@ fn branches_with_the_same_short_name_keep_their_columns_in_any_order() {
     );
 }
 
+/// The path of the column that gets each record in the field `p`, after the versions before it. A version lists its branches.
+fn columns_of_records(versions: &[&[&str]]) -> Vec<Vec<String>> {
+    let record = || DataType::Struct(vec![named("id")]);
+    let mut columns = TableColumns::default();
+    let of_version = |names: &&[&str]| {
+        let (union, data_type) = match names {
+            [only] => (UnionRole::Branch((*only).to_owned()), record()),
+            _ => {
+                let branches = names.iter().map(|it| DataField::of_branch(it, record()));
+                (UnionRole::Union, DataType::Struct(branches.collect()))
+            }
+        };
+        let field = DataField {
+            union,
+            ..DataField::new("p", data_type)
+        };
+        let Binding::Struct(bound) = columns.bind(&[field]).unwrap() else {
+            unreachable!()
+        };
+        let mut paths = vec![String::new(); names.len()];
+        for (column, (_, binding)) in columns
+            .columns
+            .iter()
+            .zip(bound)
+            .filter_map(|it| Some((it.0, it.1?)))
+        {
+            match binding {
+                Binding::Branch(branch, _) => paths[branch] = column.name.clone(),
+                Binding::Struct(_) if names.len() == 1 => paths[0] = column.name.clone(),
+                Binding::Struct(inner) | Binding::InUnion(inner) => {
+                    for (field, it) in column.column_type.fields().unwrap().iter().zip(inner) {
+                        if let Some((branch, _)) = it {
+                            paths[branch] = format!("{}.{}", column.name, field.name);
+                        }
+                    }
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+        paths
+    };
+    versions.iter().map(of_version).collect()
+}
+
+#[test]
+fn records_with_the_same_short_name_and_shape_never_share_a_column() {
+    let (order, refund) = ("order.Created", "refund.Created");
+    assert_eq!(
+        columns_of_records(&[&[refund], &[order, refund], &[order], &[refund, order]]),
+        [
+            &["p"][..],
+            &["p_Created", "p"],
+            &["p_Created"],
+            &["p", "p_Created"]
+        ]
+    );
+    assert_eq!(
+        columns_of_records(&[&[order, refund], &[refund], &[order]]),
+        [
+            &["p.Created", "p.Created_2"][..],
+            &["p.Created_2"],
+            &["p.Created"]
+        ]
+    );
+}
+
 /// The fields of each version of a subject, with their history. The first version has this ID.
 fn with_history(first_id: i32, versions: Vec<Vec<DataField>>) -> Vec<Vec<DataField>> {
     let types = Vec::from_iter((first_id..).zip(versions.into_iter().map(DataType::Struct)));

@@ -36,11 +36,6 @@ fn without_null(types: &AvroTypes, id: AvroTypeId) -> AvroTypeId {
     }
 }
 
-fn branch_name(avro_type: &AvroType) -> String {
-    let label = avro_type.label();
-    label.rsplit('.').next().unwrap_or_default().to_owned()
-}
-
 pub(super) fn data_type(
     (types, rules): (&AvroTypes, TypeRules),
     id: AvroTypeId,
@@ -67,7 +62,7 @@ pub(super) fn data_type(
                     union: match avro_type.kind {
                         _ if !is_extended => UnionRole::None,
                         AvroKind::Union(_) => UnionRole::Union,
-                        _ => UnionRole::Branch(branch_name(avro_type)),
+                        _ => UnionRole::Branch(avro_type.label()),
                     },
                     ..DataField::new(&it.name, inner(it.type_id))
                 }
@@ -75,10 +70,7 @@ pub(super) fn data_type(
             DataType::Struct(fields.collect())
         }
         AvroKind::Union(branches) if branches.len() > 1 => {
-            let field = |it: AvroTypeId| DataField {
-                origin: Some(types[it].label()),
-                ..DataField::new(&branch_name(&types[it]), inner(it))
-            };
+            let field = |it: AvroTypeId| DataField::of_branch(&types[it].label(), inner(it));
             DataType::Struct(not_null(types, branches).into_iter().map(field).collect())
         }
         _ => DataType::Json,
