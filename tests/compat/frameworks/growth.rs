@@ -235,3 +235,22 @@ pub(super) fn with_restarts() {
         reading.repeated
     );
 }
+
+pub(super) fn with_idle_producers() {
+    let cluster = broker_kills::start(BrokerKind::Ottla);
+    let (site, directory) = (Site(cluster.bootstrap()), tempfile::tempdir().unwrap());
+    site.run("topic create t -p 3 -r 3");
+    let producers = Tool::from(python_program().unwrap()).args(["idle", &site.0, "t"]);
+    let producers = producers
+        .spawn(&directory.path().join("producers"))
+        .unwrap();
+    let wait_for_records = |count| {
+        until("the producers have written", SETTLED_WITHIN, || {
+            Some(producers.log()).filter(|it| it.matches("wrote to").count() == count)
+        })
+    };
+    wait_for_records(12);
+    site.run("topic grow t");
+    let log = wait_for_records(24);
+    assert_eq!(log.matches("wrote to 3").count(), 12, "{log}");
+}

@@ -103,6 +103,11 @@ pub(crate) fn suite() -> Suite {
         growth::with_restarts,
     );
     suite.standalone_needing(
+        &[Requirement::PythonProgram],
+        "idle_producers_of_librdkafka_learn_of_a_doubling",
+        growth::with_idle_producers,
+    );
+    suite.standalone_needing(
         &[Requirement::JavaSuites, ottla_tests::s3::MINIO],
         "applications_keep_their_state_when_all_disks_are_lost",
         store_restore::run,

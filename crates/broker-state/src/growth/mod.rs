@@ -3,6 +3,7 @@
 //!
 //! - `survey`: the controller's questions, and this broker's answers;
 //! - `readers`: the answers of its group coordinators;
+//! - `idle_producers`: how it makes librdkafka request metadata;
 //! - `parent_log`: what it reads from the log of a parent;
 //! - `cut_watcher`: the task that searches for the cuts of the parents that it leads;
 //! - `board`: what these share, and the status of each topic for clients and metrics.
@@ -11,6 +12,7 @@
 
 mod board;
 mod cut_watcher;
+mod idle_producers;
 mod parent_log;
 mod readers;
 mod survey;

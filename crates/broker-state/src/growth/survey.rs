@@ -13,7 +13,7 @@ use ottla_protocol::{Offset, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::parent_log::{sample_keys, unread_records};
-use super::readers;
+use super::{idle_producers, readers};
 use crate::context::BrokerContext;
 
 /// A topic as the controller knows it. A broker whose metadata differs does not answer.
@@ -95,6 +95,17 @@ async fn report_parents(
                 .statuses
                 .growth
                 .note_doubling(topic.id, broker.clock.monotonic());
+            let image = broker.metadata_cache.current();
+            if image.brokers().count() > 1 {
+                let position = image
+                    .brokers()
+                    .take_while(|it| it.id != broker.node_id)
+                    .count();
+                tokio::spawn(idle_producers::refresh(
+                    broker.metrics.connections.clone(),
+                    position,
+                ));
+            }
         }
         for used in [TopicUse::Produce, TopicUse::Consume, TopicUse::Describe] {
             broker.metrics.connections.close_users_of(topic.id, used);

@@ -15,13 +15,17 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::client_traffic::{ClientCounters, ClientTraffic};
-use crate::server::{ClientPeer, TopicUse};
+use crate::server::{ClientPeer, ClientSoftware, TopicUse};
 
 const CLIENT_ID_CHARACTERS_MAX: usize = 200;
 
 /// It has one entry for each open connection, so the limits on connections bound it.
-#[derive(Default)]
-pub struct ClientConnections(Arc<Mutex<BTreeMap<u64, Arc<ConnectionTraffic>>>>);
+#[derive(Clone, Default)]
+pub struct ClientConnections {
+    open: Arc<Mutex<BTreeMap<u64, Arc<ConnectionTraffic>>>>,
+    /// New connections are not served before this time.
+    delayed_until: Arc<Mutex<Option<Instant>>>,
+}
 
 struct ConnectionTraffic {
     peer: Arc<ClientPeer>,
@@ -60,12 +64,11 @@ impl ClientConnections {
             response_bytes: AtomicU64::new(0),
             throttled_ms: AtomicU64::new(0),
         });
-        self.0
+        self.open
             .lock()
             .insert(peer.connection_id, Arc::clone(&traffic));
-        let all = ClientConnections(Arc::clone(&self.0));
         ListedConnection {
-            all,
+            all: self.clone(),
             traffic,
             clients: Arc::clone(clients),
             client: OnceLock::new(),
@@ -74,14 +77,35 @@ impl ClientConnections {
 
     /// Closes the connections that have used a topic, each between two requests. Jobs read the metadata of their broker.
     pub fn close_users_of(&self, topic: TopicId, used: TopicUse) {
-        for connection in self.0.lock().values().filter(|it| !it.peer.is_job) {
+        for connection in self.open.lock().values().filter(|it| !it.peer.is_job) {
             connection.peer.used_topics.close_if_used(topic, used);
+        }
+    }
+
+    /// Closes the connections of such clients that were opened since a time, and have not used any topic.
+    pub fn close_unused(&self, since: Instant, is_meant: impl Fn(&ClientSoftware) -> bool) {
+        for connection in self.open.lock().values() {
+            if connection.opened >= since && is_meant(&connection.peer.software) {
+                connection.peer.used_topics.close_if_unused();
+            }
+        }
+    }
+
+    pub fn delay_new_connections(&self, until: Instant) {
+        *self.delayed_until.lock() = Some(until);
+    }
+
+    /// Returns when a new connection may be served.
+    pub(crate) async fn wait_for_delay(&self) {
+        let until = self.delayed_until.lock().filter(|it| Instant::now() < *it);
+        if let Some(until) = until {
+            tokio::time::sleep_until(until).await;
         }
     }
 
     pub fn report(&self) -> ConnectionReport {
         let (listed, count) = {
-            let all = self.0.lock();
+            let all = self.open.lock();
             let listed = all.values().take(REPORTED_CONNECTIONS_MAX).cloned();
             (Vec::from_iter(listed), all.len())
         };
@@ -161,6 +185,9 @@ fn shortened(name: &str) -> String {
 
 impl Drop for ListedConnection {
     fn drop(&mut self) {
-        self.all.0.lock().remove(&self.traffic.peer.connection_id);
+        self.all
+            .open
+            .lock()
+            .remove(&self.traffic.peer.connection_id);
     }
 }

@@ -151,6 +151,7 @@ async fn accept(
                 continue;
             }
         };
+        network.metrics.connections.wait_for_delay().await;
         let must_reject = !may_keep_connection(&socket);
         if std::mem::replace(&mut lacks_files, must_reject) != must_reject {
             log_file_shortage(must_reject, &name);

@@ -48,9 +48,19 @@ impl UsedTopics {
     pub(crate) fn close_if_used(&self, topic: TopicId, used: TopicUse) {
         let (word, bits) = self.place_of(topic, used);
         if word.load(Relaxed) & bits == bits {
-            self.0.is_outdated.store(true, Ordering::Release);
-            self.0.waker.get().into_iter().for_each(Waker::wake_by_ref);
+            self.close();
         }
+    }
+
+    pub(crate) fn close_if_unused(&self) {
+        if self.0.filter.iter().all(|it| it.load(Relaxed) == 0) {
+            self.close();
+        }
+    }
+
+    fn close(&self) {
+        self.0.is_outdated.store(true, Ordering::Release);
+        self.0.waker.get().into_iter().for_each(Waker::wake_by_ref);
     }
 
     pub(super) fn set_waker(&self, waker: &Waker) {

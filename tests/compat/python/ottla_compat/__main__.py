@@ -7,6 +7,7 @@ place where each thread was. What librdkafka logs goes to stderr.
 `python3 -m ottla_compat member …` is a member of a group: see `group_member`.
 `python3 -m ottla_compat jobs …` uses delayed records and expected offsets: see `job_client`.
 `python3 -m ottla_compat move …` runs through a failover: see `moving_client`.
+`python3 -m ottla_compat idle …` waits while a topic grows: see `idle_producers`.
 `python3 -m ottla_compat number …` uses a topic that grows: see `numbering_client`.
 `python3 -m ottla_compat registry list` and `… registry CASE HOST:PORT URL` are the same as the first two for
 the cases with a schema registry, which Apache Kafka does not have.
@@ -25,6 +26,7 @@ from . import (
     group_admin_cases,
     group_cases,
     group_member,
+    idle_producers,
     job_client,
     moving_client,
     numbering_client,
@@ -59,6 +61,9 @@ def main(arguments: list[str]) -> int:
         return job_client.main(arguments[1:])
     if arguments[:1] == ["move"]:
         moving_client.run(*arguments[1:])
+        return 0
+    if arguments[:1] == ["idle"]:
+        idle_producers.run(*arguments[1:])
         return 0
     if arguments[:1] == ["number"]:
         numbering_client.run(*arguments[1:])
