@@ -13,6 +13,7 @@ use ottla_metadata::balance::{BalanceInput, BrokerOutages, PartitionLoad, plan_b
 use ottla_metadata::image::{BalanceMove, MetadataImage};
 use ottla_metadata::operations::{AlterReassignments, SetWitnesses, TargetReplicas};
 use ottla_platform::clock::Clock;
+use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
 use ottla_replication::Partition;
 use ottla_replication::cluster::Cluster;
@@ -128,7 +129,7 @@ impl Balancer {
                     due: measured.due,
                     ..LoadMeasurement::default()
                 };
-            } else if self.step(&input).await {
+            } else if self.step(input).await {
                 measured.due = None;
             } else {
                 measured.has_new_rates = false;
@@ -217,7 +218,7 @@ impl Balancer {
     }
 
     /// Begins the next moves. Returns whether any are under way.
-    async fn step(&self, input: &BalanceInput) -> bool {
+    async fn step(&self, input: BalanceInput) -> bool {
         let image = self.metadata_cache.current();
         if input.is_upgraded && !input.dead.is_empty() {
             let plan = SetWitnesses::off_dead_brokers(&image, &input.dead);
@@ -229,7 +230,10 @@ impl Balancer {
                 );
             }
         }
-        let moves = plan_balance(&image, input);
+        let planned = Arc::clone(&image);
+        let moves = blocking(move || plan_balance(&planned, &input))
+            .await
+            .unwrap_or_default();
         let is_busy = !moves.is_empty() || image.moving().any(|it| it.2.is_being_reassigned());
         let begun = moves.into_iter().map(async |one| {
             let (topic, number) = (one.target.topic.clone(), one.target.partition);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::CompleteReassignment;
 use tokio::time::sleep;
@@ -14,6 +14,7 @@ use crate::partitions::{ReplicaManager, replica_keys};
 
 /// Time between two checks while replicas move.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const REPORTS_AT_ONCE_MAX: usize = 32;
 
 pub struct ReassignmentTracker {
     pub metadata_cache: Arc<MetadataCache>,
@@ -33,9 +34,13 @@ impl ReassignmentTracker {
         loop {
             published.mark_unchanged();
             let image = self.metadata_cache.current();
-            for settle in self.completed_here(&image) {
+            for some in self.completed_here(&image).chunks(REPORTS_AT_ONCE_MAX) {
                 // What fails now is reported again.
-                let _ = self.metadata.complete_reassignment(settle).await;
+                join_all(
+                    some.iter()
+                        .map(|it| self.metadata.complete_reassignment(it.clone())),
+                )
+                .await;
             }
             match image.moving().next() {
                 Some(_) => sleep(CHECK_INTERVAL).await,

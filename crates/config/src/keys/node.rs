@@ -396,7 +396,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("4"),
         SettingValidator::Between(1, 1000),
-        "The balancer starts no new moves while this many partitions are being moved.",
+        "The balancer starts no new moves while this many partitions are being moved. A partition with less than 64 KiB \
+         counts as 1/32.",
     ),
     SettingDefinition::new(
         "ottla.balance.all.partitions",

@@ -17,12 +17,17 @@ use ottla_protocol::types::NodeId;
 
 use super::disk_goals::{even_out_usage, relieve_short_disks};
 use super::input::BalanceInput;
-use super::model::{BrokerModel, CandidateMove, ClusterModel, MoveKind, TopicModel};
+use super::model::{BrokerModel, CandidateMove, ClusterModel, MoveKind, PartitionLoad, TopicModel};
 use crate::image::MetadataImage;
 use crate::operations::TargetReplicas;
 
 /// A broker is hot if its load exceeds the mean by a fifth and by this.
 const HOT_BYTES_PER_SECOND_MIN: u64 = 256 << 10;
+
+/// So many moves of small partitions count as one.
+const SMALL_MOVES_PER_MOVE: usize = 32;
+/// A partition is small if it has less than this, together with what it receives in ten seconds.
+const SMALL_BYTES_MAX: u64 = 64 << 10;
 
 /// A reassignment, and why it is made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,18 +63,27 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
     let mut model = ClusterModel::of_cluster(image, input);
     let moving = || image.moving().filter(|it| it.2.is_changing_replicas());
     // The moves of an administrator may never end, so the first two goals do not wait for them.
-    let own = moving().filter(|it| it.2.last_move.is_some()).count();
-    let others = moving().count() - own;
-    let next = |running| {
+    let weight_of = |is_own: bool| -> usize {
+        let some = moving().filter(|it| it.2.last_move.is_some() == is_own);
+        some.map(|it| weight(input.loads.get(&it.2.group_id))).sum()
+    };
+    let (mut own, others) = (weight_of(true), weight_of(false));
+    let has_room =
+        |used: usize| used + SMALL_MOVES_PER_MOVE <= input.moves_max * SMALL_MOVES_PER_MOVE;
+    let next = || {
+        if !has_room(own) {
+            return None;
+        }
         let relieve = || input.is_upgraded.then(|| relieve_short_disks(&model))?;
         let urgent = empty_brokers(&model, input).or_else(relieve);
         let (step, reason) = urgent.or_else(|| {
-            let has_turn = running + others < input.moves_max;
+            let has_turn = has_room(own + others);
             let mut goals = goals.iter().filter(|(applies, _)| *applies && has_turn);
             goals.find_map(|(_, goal)| goal(&model))
         })?;
         model.apply(step);
         let partition = &model.partitions[step.partition];
+        own += weight(Some(&partition.load));
         let what = match step.kind {
             MoveKind::Replica => "replica",
             MoveKind::Leadership => "leader",
@@ -84,7 +98,18 @@ pub fn plan_balance(image: &MetadataImage, input: &BalanceInput) -> Vec<PlannedM
             explanation: format!("{what} from broker {} to {}: {reason}", step.from, step.to),
         })
     };
-    (own..input.moves_max).map_while(next).collect()
+    std::iter::from_fn(next).collect()
+}
+
+/// How much of the limit on moves a partition takes, in small moves.
+fn weight(load: Option<&PartitionLoad>) -> usize {
+    let is_small =
+        |it: &PartitionLoad| it.size_bytes + 10 * it.produced_bytes_per_second < SMALL_BYTES_MAX;
+    if load.is_some_and(is_small) {
+        1
+    } else {
+        SMALL_MOVES_PER_MOVE
+    }
 }
 
 /// A broker that is leaving gives up all its replicas. A dead one keeps those that were placed manually, and those for

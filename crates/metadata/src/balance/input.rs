@@ -30,7 +30,7 @@ pub struct BalanceInput {
     pub moves_leaders: bool,
     /// How fast a new replica is filled.
     pub bytes_per_second: u64,
-    /// The most partitions that move at a time.
+    /// The most partitions that move at a time. Nearly empty ones count as a fraction.
     pub moves_max: usize,
 }
 

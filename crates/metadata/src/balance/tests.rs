@@ -119,8 +119,9 @@ impl BalancedCluster {
         let mut all = Vec::new();
         loop {
             let moves = self.plan();
+            let has_small = self.input.loads.values().any(|it| it.size_bytes < MIB);
             assert!(
-                moves.len() <= self.input.moves_max && all.len() < 500,
+                (has_small || moves.len() <= self.input.moves_max) && all.len() < 500,
                 "{moves:?}"
             );
             if moves.is_empty() {
@@ -171,6 +172,23 @@ fn a_new_broker_fills_with_replicas_and_leaders() {
             .iter()
             .all(|it| it.is_placed_automatically)
     );
+}
+
+#[test]
+fn many_empty_partitions_move_at_once() {
+    let mut cluster = BalancedCluster::new(&[None; 4], 3, 400, 3);
+    assert_eq!(cluster.plan().len(), 4);
+    cluster
+        .input
+        .loads
+        .values_mut()
+        .for_each(|it| it.size_bytes = 0);
+    let moves = cluster.plan();
+    assert_eq!(moves.len(), 3 * 32 + 1);
+    for one in &moves[..90] {
+        assert!(cluster.reassign(one.target.clone(), Some(one.explanation.clone())));
+    }
+    assert_eq!(cluster.plan().len(), 7);
 }
 
 #[test]
