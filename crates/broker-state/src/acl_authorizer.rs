@@ -1,17 +1,18 @@
 //! Authorization by the ACLs in the cluster metadata (`authorizer.class.name`).
 //!
 //! The ACLs that concern a client are compiled at its first request, and again when any ACL or tenant has changed. Clients with the
-//! same principal, groups and address share them. A check takes no lock and allocates nothing.
+//! same principal and groups share them, unless an ACL tells their addresses apart. A check takes no lock and allocates nothing.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use imbl::{OrdMap, Vector};
 use ottla_config::AuthorizerSettings;
 use ottla_metadata::acl::{
-    AclEntry, CLUSTER_NAME, EVERYBODY, Operation, ResourceType, Rights, Subject, roles_of,
+    AclEntry, CLUSTER_NAME, EVERYBODY, NamedNetworks, Network, Operation, ResourceType, Rights,
+    Subject, roles_of,
 };
 use ottla_metadata::image::{AclsById, MetadataImage};
 use ottla_metadata::operations::is_founding_acl;
@@ -21,7 +22,7 @@ use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_security::principal::Principal;
 
 use crate::authorizer::AclVerdict;
-use crate::limits::COMPILED_RIGHTS_MAX;
+use crate::limits::COMPILED_RIGHTS_BYTES_MAX;
 use crate::metadata_cache::MetadataCache;
 
 pub(crate) struct AclAuthorizer {
@@ -34,6 +35,9 @@ pub(crate) struct AclAuthorizer {
 /// The principals of a client's groups.
 type Groups = Arc<Vec<String>>;
 
+/// What the rights of a client depend on, besides its principal.
+type Circumstances = (Option<Network>, Groups);
+
 /// What one client may do.
 #[derive(Default)]
 pub(crate) struct ClientRights {
@@ -45,16 +49,26 @@ pub(crate) struct ClientRights {
     pub(crate) memberships: Vec<Arc<Tenant>>,
 }
 
+impl ClientRights {
+    /// An estimate.
+    fn memory_bytes(&self) -> usize {
+        1_000 + 100 * self.rights.pattern_count()
+    }
+}
+
 /// What was compiled from one version of the ACLs and the tenants.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct CompiledRights {
     acls: AclsById,
     tenants: Tenants,
-    by_principal: Arc<BTreeMap<String, Vec<Arc<AclEntry>>>>,
+    by_principal: OrdMap<String, AclsById>,
+    networks: NamedNetworks,
     /// The resources that have ACLs or belong to a tenant; only needed if others are open to everybody.
     resources: Option<Arc<Rights>>,
-    by_client: OrdMap<Principal, OrdMap<(IpAddr, Groups), Arc<ClientRights>>>,
-    clients: usize,
+    by_client: OrdMap<Principal, OrdMap<Circumstances, Arc<ClientRights>>>,
+    /// The keys of `by_client`, the oldest first.
+    clients: Vector<(Principal, Circumstances)>,
+    client_bytes: usize,
 }
 
 impl AclAuthorizer {
@@ -62,7 +76,8 @@ impl AclAuthorizer {
         settings: AuthorizerSettings,
         metadata_cache: Arc<MetadataCache>,
     ) -> AclAuthorizer {
-        let none = CompiledRights::of(&AclsById::new(), &Tenants::default(), &settings);
+        let none =
+            CompiledRights::default().changed_to(&AclsById::new(), &Tenants::default(), &settings);
         AclAuthorizer {
             settings,
             local_administrator: Principal::local_administrator(),
@@ -144,21 +159,21 @@ impl AclAuthorizer {
 
     fn client_in(&self, image: &MetadataImage, peer: &ClientPeer) -> Arc<ClientRights> {
         let (acls, tenants) = (image.acls_by_id(), image.tenants());
-        let client = (peer.address.ip(), peer.groups.current());
+        let (address, groups) = (peer.address.ip(), peer.groups.current());
         let compiled = self.compiled.load();
         let is_current = compiled.acls.ptr_eq(acls) && compiled.tenants.ptr_eq(tenants);
+        let mut client = (compiled.networks.narrowest(address), groups);
         if is_current && let Some(rights) = compiled.find(&peer.principal, &client) {
             return Arc::clone(rights);
         }
-        let mut next = if is_current && compiled.clients < COMPILED_RIGHTS_MAX {
+        let mut next = if is_current {
             CompiledRights::clone(&compiled)
         } else {
-            CompiledRights::of(acls, tenants, &self.settings)
+            compiled.changed_to(acls, tenants, &self.settings)
         };
-        let rights = Arc::new(next.compile(&peer.principal, &client));
-        let of_principal = next.by_client.entry(peer.principal.clone()).or_default();
-        of_principal.insert(client, Arc::clone(&rights));
-        next.clients += 1;
+        client.0 = next.networks.narrowest(address);
+        let rights = Arc::new(next.compile(&peer.principal, address, &client.1));
+        next.insert(&peer.principal, client, Arc::clone(&rights));
         // Another request may have done the same: then one of both does it again.
         self.compiled.store(Arc::new(next));
         rights
@@ -166,8 +181,13 @@ impl AclAuthorizer {
 }
 
 impl CompiledRights {
-    /// Compiled for no client yet.
-    fn of(acls: &AclsById, tenants: &Tenants, settings: &AuthorizerSettings) -> CompiledRights {
+    /// For another version, compiled for no client yet.
+    fn changed_to(
+        &self,
+        acls: &AclsById,
+        tenants: &Tenants,
+        settings: &AuthorizerSettings,
+    ) -> CompiledRights {
         let resources = settings.allow_everyone_if_no_acl_found.then(|| {
             // Those that a new cluster's first user begins with are for everything, and close nothing to others.
             let restricting = acls.iter().filter(|(id, _)| !is_founding_acl(**id));
@@ -176,32 +196,60 @@ impl CompiledRights {
                 restricting.map(|(_, acl)| &**acl).chain(&owned),
             ))
         });
-        let mut by_principal: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        for acl in acls.values() {
-            let of_principal = by_principal.entry(acl.principal.clone()).or_default();
-            of_principal.push(Arc::clone(acl));
+        let (mut by_principal, mut networks) = (self.by_principal.clone(), self.networks.clone());
+        for change in self.acls.diff(acls) {
+            let (removed, added) = match change {
+                DiffItem::Add(id, acl) => (None, Some((id, acl))),
+                DiffItem::Remove(id, acl) => (Some((id, acl)), None),
+                DiffItem::Update { old, new } => (Some(old), Some(new)),
+            };
+            if let Some((id, acl)) = removed {
+                networks.remove(&acl.host);
+                remove_inner(&mut by_principal, &acl.principal, id);
+            }
+            if let Some((id, acl)) = added {
+                networks.add(&acl.host);
+                let of_principal = by_principal.entry(acl.principal.clone()).or_default();
+                of_principal.insert(*id, Arc::clone(acl));
+            }
         }
         CompiledRights {
             acls: acls.clone(),
             tenants: tenants.clone(),
-            by_principal: Arc::new(by_principal),
+            by_principal,
+            networks,
             resources,
-            by_client: OrdMap::new(),
-            clients: 0,
+            ..CompiledRights::default()
         }
     }
 
-    fn find(&self, principal: &Principal, client: &(IpAddr, Groups)) -> Option<&Arc<ClientRights>> {
+    fn find(&self, principal: &Principal, client: &Circumstances) -> Option<&Arc<ClientRights>> {
         self.by_client.get(principal)?.get(client)
     }
 
+    /// Adds a client that is not there yet, and evicts as many others as necessary.
+    fn insert(&mut self, principal: &Principal, client: Circumstances, rights: Arc<ClientRights>) {
+        self.client_bytes += rights.memory_bytes();
+        while self.client_bytes > COMPILED_RIGHTS_BYTES_MAX
+            && let Some((principal, client)) = self.clients.pop_front()
+        {
+            let evicted = remove_inner(&mut self.by_client, &principal, &client);
+            self.client_bytes -= evicted.map_or(0, |it| it.memory_bytes());
+        }
+        self.clients.push_back((principal.clone(), client.clone()));
+        self.by_client
+            .entry(principal.clone())
+            .or_default()
+            .insert(client, rights);
+    }
+
     /// The rights of a client, its groups and its roles.
-    fn compile(&self, principal: &Principal, (address, groups): &(IpAddr, Groups)) -> ClientRights {
+    fn compile(&self, principal: &Principal, address: IpAddr, groups: &Groups) -> ClientRights {
         let mut own = vec![principal.to_string()];
         own.extend(groups.iter().cloned());
         let subject = |principals| Subject {
             principals,
-            address: *address,
+            address,
         };
         let mut principals = own.clone();
         principals.extend(roles_of(self.concerning(&own), subject(&own)));
@@ -237,6 +285,20 @@ impl CompiledRights {
         let named = principals.iter().map(String::as_str);
         let lists = named.chain([EVERYBODY]);
         let lists = lists.filter_map(|principal| self.by_principal.get(principal));
-        lists.flatten().map(|acl| &**acl)
+        lists.flat_map(OrdMap::values).map(|acl| &**acl)
     }
+}
+
+/// Leaves no empty map behind.
+fn remove_inner<K: Clone + Ord, I: Clone + Ord, V: Clone>(
+    maps: &mut OrdMap<K, OrdMap<I, V>>,
+    key: &K,
+    inner: &I,
+) -> Option<V> {
+    let map = maps.get_mut(key)?;
+    let removed = map.remove(inner);
+    if map.is_empty() {
+        maps.remove(key);
+    }
+    removed
 }

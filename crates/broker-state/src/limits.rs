@@ -117,8 +117,8 @@ pub const VOTERS_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the response to the cancellation of a reassignment waits for the rollback.
 pub const CANCELLATION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Clients whose ACLs are kept compiled. When there are more, all are compiled again as they come.
-pub const COMPILED_RIGHTS_MAX: usize = 10_000;
+/// The estimated memory of the ACLs that are kept compiled for clients. Beyond it, the oldest are compiled again when needed.
+pub const COMPILED_RIGHTS_BYTES_MAX: usize = 32 << 20;
 
 /// Clients whose use of quotas is remembered. When there are more at once, all begin anew.
 pub const QUOTA_CLIENTS_MAX: usize = 100_000;

@@ -24,6 +24,6 @@ pub use entry::{
 };
 pub use explain::{AccessQuestion, Explanation, explain};
 pub use filter::{AclFilter, PatternFilter};
-pub use host::AclHost;
+pub use host::{AclHost, NamedNetworks, Network};
 pub use rights::{Rights, Subject};
 pub use roles::{ROLE_PREFIX, Role, roles, roles_of};

@@ -101,6 +101,14 @@ impl Rights {
         self.grants(resource_type, name).allows(operation)
     }
 
+    /// The number of names and prefixes, which determines its memory.
+    pub fn pattern_count(&self) -> usize {
+        self.by_type
+            .values()
+            .map(|it| it.literal.len() + it.prefixed.len())
+            .sum()
+    }
+
     /// Whether an ACL denies the operation.
     pub fn denies(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.grants(resource_type, name).has_deny(operation)
