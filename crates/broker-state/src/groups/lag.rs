@@ -65,12 +65,13 @@ pub struct GroupLags {
 struct TopicPositions<'a> {
     group: Arc<str>,
     topic: &'a TopicImage,
-    /// By partition: the committed offset, and how many later records a share group has finished.
-    offsets: BTreeMap<i32, (Offset, i64)>,
+    /// Sorted by partition: the committed offset, and how many later records a share group has finished.
+    offsets: Vec<(i32, Offset, i64)>,
     is_share: bool,
 }
 
-type ExpiryWatches = BTreeMap<(Arc<str>, TopicId, i32), ExpiryWatch>;
+/// By group and topic, sorted by partition.
+type ExpiryWatches = BTreeMap<(Arc<str>, TopicId), Vec<(i32, ExpiryWatch)>>;
 type ProbedLogs = BTreeMap<(TopicId, i32), ProbedLog>;
 
 pub struct LagMeter {
@@ -142,16 +143,9 @@ impl LagMeter {
         let mut measured = GroupLags::default();
         let positions = self.positions(&image, &mut measured).await;
         let logs = self.probe_logs(&image, &positions).await;
-        let mut lags = Vec::new();
-        for it in &positions {
-            it.add_lags(&logs, &mut lags, &mut measured);
-        }
-        self.count_expired(&mut lags, &logs, now_ms);
+        let lags = self.largest_lags(positions, (&logs, now_ms), listed_max, &mut measured);
         measured.uncommitted.sort_by_key(|it| Reverse(it.0));
         measured.uncommitted.truncate(listed_max);
-        lags.sort_by_key(|(lag, _)| Reverse((lag.expired_records > 0, lag.records)));
-        measured.unlisted = lags.len().saturating_sub(listed_max);
-        lags.truncate(listed_max);
         // Only the listed lags get an age, because the first unread record may have to be read from disk.
         let unread = lags
             .iter()
@@ -164,20 +158,28 @@ impl LagMeter {
         *self.latest.write() = Arc::new(measured);
     }
 
-    fn count_expired(
+    /// Goes through the groups one at a time, and never holds much more than twice the lags that it lists.
+    fn largest_lags(
         &self,
-        lags: &mut [(GroupPartitionLag, PartitionId)],
-        logs: &ProbedLogs,
-        now_ms: i64,
-    ) {
+        positions: Vec<TopicPositions<'_>>,
+        logs: (&ProbedLogs, i64),
+        listed_max: usize,
+        measured: &mut GroupLags,
+    ) -> Vec<(GroupPartitionLag, PartitionId)> {
         let mut watches = self.expiry.lock();
-        let before = std::mem::take(&mut *watches);
-        for (lag, id) in lags {
-            let (key, log) = ((Arc::clone(&lag.group), id.0, id.1), &logs[id]);
-            let watch = ExpiryWatch::next(before.get(&key), lag.committed, log, now_ms);
-            lag.expired_records = watch.expired_records;
-            watches.insert(key, watch);
+        let (mut before, mut lags) = (std::mem::take(&mut *watches), Vec::new());
+        let last = positions.len().saturating_sub(1);
+        for (number, it) in positions.into_iter().enumerate() {
+            let key = (Arc::clone(&it.group), it.topic.id);
+            let known = before.remove(&key).unwrap_or_default();
+            watches.insert(key, it.add_lags(logs, &known, &mut lags, measured));
+            if lags.len() / 2 > listed_max || number == last {
+                lags.sort_by_key(|(lag, _)| Reverse((lag.expired_records > 0, lag.records)));
+                measured.unlisted += lags.len().saturating_sub(listed_max);
+                lags.truncate(listed_max);
+            }
         }
+        lags
     }
 
     /// Also counts the groups.
@@ -196,27 +198,39 @@ impl LagMeter {
                 let group: Arc<str> = group.group_id.into();
                 positions.extend(topics.iter().filter_map(|it| {
                     let committed = it.partitions.iter().filter(|it| it.offset >= Offset::ZERO);
+                    let mut offsets =
+                        Vec::from_iter(committed.map(|it| (it.partition, it.offset, 0)));
+                    offsets.sort_unstable();
                     Some(TopicPositions {
                         group: Arc::clone(&group),
                         topic: image.topic(&it.name)?,
-                        offsets: committed.map(|it| (it.partition, (it.offset, 0))).collect(),
+                        offsets,
                         is_share: false,
                     })
                 }));
             }
         }
+        let mut shared = BTreeMap::<_, Vec<_>>::new();
         for (key, state) in share::summaries(&self.share_coordinators).await {
             let (start, finished) = (state.progress.start_offset, state.progress.finished_count);
-            let topic = image.topic_by_id(key.topic_id);
-            if let Some(topic) = topic.filter(|_| start >= Offset::ZERO) {
-                positions.push(TopicPositions {
-                    group: key.group_id.into(),
-                    topic,
-                    offsets: [(key.partition, (start, finished.max(0).into()))].into(),
-                    is_share: true,
-                });
+            if start >= Offset::ZERO {
+                let offsets = shared.entry((key.group_id, key.topic_id)).or_default();
+                offsets.push((key.partition, start, finished.max(0).into()));
             }
         }
+        positions.extend(
+            shared
+                .into_iter()
+                .filter_map(|((group, topic_id), mut offsets)| {
+                    offsets.sort_unstable();
+                    Some(TopicPositions {
+                        group: group.into(),
+                        topic: image.topic_by_id(topic_id)?,
+                        offsets,
+                        is_share: true,
+                    })
+                }),
+        );
         positions
     }
 
@@ -248,40 +262,48 @@ impl LagMeter {
 }
 
 impl TopicPositions<'_> {
+    /// Takes the watches of the last measurement, and returns the next ones.
     fn add_lags(
         &self,
-        logs: &ProbedLogs,
+        (logs, now_ms): (&ProbedLogs, i64),
+        before: &[(i32, ExpiryWatch)],
         lags: &mut Vec<(GroupPartitionLag, PartitionId)>,
         measured: &mut GroupLags,
-    ) {
+    ) -> Vec<(i32, ExpiryWatch)> {
         let (group, topic, topic_id) = (&self.group, &self.topic.name, self.topic.id);
-        for (&partition, &(offset, finished)) in &self.offsets {
+        let mut watches = Vec::with_capacity(self.offsets.len());
+        for &(partition, offset, finished) in &self.offsets {
             let Some(log) = logs.get(&(topic_id, partition)) else {
                 measured.unknown += usize::from(self.topic.partition(partition).is_some());
                 continue;
             };
+            let known = before.binary_search_by_key(&partition, |it| it.0).ok();
+            let watch = ExpiryWatch::next(known.map(|it| &before[it].1), offset, log, now_ms);
+            watches.push((partition, watch));
             let lag = GroupPartitionLag {
                 group: Arc::clone(group),
                 topic: Arc::clone(topic),
                 partition,
                 committed: offset,
                 records: (log.high_watermark.saturating_sub(offset) - finished).max(0),
-                expired_records: 0,
+                expired_records: watch.expired_records,
                 seconds: 0.0,
             };
             lags.push((lag, (topic_id, partition)));
         }
         if self.is_share || self.offsets.is_empty() {
-            return;
+            return watches;
         }
         let of_topic = logs.range((topic_id, 0)..=(topic_id, i32::MAX));
-        let uncommitted = of_topic.filter(|((_, it), _)| !self.offsets.contains_key(it));
+        let uncommitted =
+            of_topic.filter(|(id, _)| self.offsets.binary_search_by_key(&id.1, |it| it.0).is_err());
         let records = uncommitted.map(|(_, it)| it.high_watermark.saturating_sub(it.start).max(0));
         if let records @ 1.. = records.sum() {
             measured
                 .uncommitted
                 .push((records, Arc::clone(group), Arc::clone(topic)));
         }
+        watches
     }
 }
 
