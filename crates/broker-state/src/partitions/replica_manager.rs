@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use ottla_metadata::config::backup_source;
 use ottla_metadata::doubling::PartitionHold;
-use ottla_metadata::image::Configs;
+use ottla_metadata::image::{Configs, TopicImage};
 use ottla_metadata::reconcile::{self, ReconcileAction, ReplicaId};
 use ottla_platform::seed::HashMap;
 use ottla_platform::work::blocking;
@@ -170,12 +170,10 @@ impl ReplicaManager {
     /// The open replicas of a topic.
     pub fn open_partitions_of(
         &self,
-        topic_id: TopicId,
+        topic: &TopicImage,
     ) -> impl Iterator<Item = (PartitionId, Partition)> {
-        let hosted = self.hosted.read();
-        let of_it = hosted.iter().filter(|(id, _)| id.0 == topic_id);
-        let open = of_it.filter_map(|(id, hosted)| Some((*id, hosted.open()?.partition.clone())));
-        open.collect::<Vec<_>>().into_iter()
+        let ids = (0..).take(topic.partitions.len()).map(|it| (topic.id, it));
+        ids.filter_map(|id| Some((id, self.find_hosted(id.0, id.1).ok()?.partition)))
     }
 
     /// The replicas whose retention was lowered since the last call.

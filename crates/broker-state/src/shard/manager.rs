@@ -202,7 +202,7 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
                 Some(ShardState::Ready(_) | ShardState::Failed)
             )
         };
-        let mut open = self.options.partitions.open_partitions_of(topic.id);
+        let mut open = self.options.partitions.open_partitions_of(topic);
         open.all(|(id, _)| is_ready(&id))
     }
 
@@ -259,11 +259,7 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
         running: &mut BTreeMap<PartitionId, RunningShard>,
     ) {
         let open: BTreeMap<PartitionId, Partition> = match image.topic(self.options.topic) {
-            Some(topic) => self
-                .options
-                .partitions
-                .open_partitions_of(topic.id)
-                .collect(),
+            Some(topic) => self.options.partitions.open_partitions_of(topic).collect(),
             None => BTreeMap::new(),
         };
         let is_gone = |id: &PartitionId, machine: &RunningShard| {

@@ -1,6 +1,7 @@
 //! Deleted files and directories that are kept for a while (`file.delete.delay.ms`), so that other
 //! programs reading them by name can finish. After a restart they are removed at once.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -21,7 +22,8 @@ pub(crate) fn remove_directory(disk: &dyn Disk, directory: &Path) -> io::Result<
 /// Files and directories to be removed, with the time of their removal.
 #[derive(Debug, Default)]
 pub(crate) struct Trash {
-    waiting: Vec<Deleted>,
+    /// By the directory that contains them. No list is empty.
+    waiting: BTreeMap<PathBuf, Vec<Deleted>>,
 }
 
 #[derive(Debug)]
@@ -41,7 +43,8 @@ impl Trash {
     }
 
     fn add(&mut self, path: PathBuf, due_ms: i64, is_dir: bool) {
-        self.waiting.push(Deleted {
+        let parent = path.parent().map(Path::to_owned).unwrap_or_default();
+        self.waiting.entry(parent).or_default().push(Deleted {
             path,
             due_ms,
             is_dir,
@@ -50,29 +53,32 @@ impl Trash {
 
     /// Removes the entries of files in a directory that is deleted as a whole.
     pub(crate) fn forget_inside(&mut self, directory: &Path) {
-        self.waiting
-            .retain(|deleted| deleted.path.parent() != Some(directory));
+        self.waiting.remove(directory);
     }
 
     /// Takes the entries of the files in a directory.
     pub(crate) fn take_inside(&mut self, directory: &Path) -> Trash {
-        let is_inside = |deleted: &mut Deleted| deleted.path.parent() == Some(directory);
         Trash {
-            waiting: self.waiting.extract_if(.., is_inside).collect(),
+            waiting: self.waiting.remove_entry(directory).into_iter().collect(),
         }
     }
 
     /// Takes the entries that are due.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> Trash {
-        let due = |deleted: &mut Deleted| deleted.due_ms <= now_ms;
-        Trash {
-            waiting: self.waiting.extract_if(.., due).collect(),
-        }
+        let mut due = Trash::default();
+        self.waiting.retain(|directory, inside| {
+            let taken = Vec::from_iter(inside.extract_if(.., |it| it.due_ms <= now_ms));
+            if !taken.is_empty() {
+                due.waiting.insert(directory.clone(), taken);
+            }
+            !inside.is_empty()
+        });
+        due
     }
 
     /// Deletes all files and directories in the list.
     pub(crate) fn remove(self, disk: &dyn Disk) -> io::Result<()> {
-        for deleted in self.waiting {
+        for deleted in self.waiting.into_values().flatten() {
             let removed = if deleted.is_dir {
                 disk.remove_dir_all(&deleted.path)
             } else {
