@@ -97,6 +97,18 @@ pub struct ClientComponents {
     pub tenants: TenantUsage,
     /// The metrics that clients push.
     pub telemetry: ClientTelemetry,
+    /// The metadata of all topics of a large cluster.
+    pub all_metadata: crate::shared_responses::SharedResponses<MetadataView>,
+}
+
+/// What a client gets to see in a Metadata response.
+#[derive(PartialEq)]
+pub struct MetadataView {
+    pub version: i16,
+    pub listener: Arc<str>,
+    pub topics: Vec<Arc<ottla_metadata::image::TopicImage>>,
+    /// Set if the response is only for this connection.
+    pub connection: Option<u64>,
 }
 
 /// The places in which the broker keeps logs, and what moves or recovers them.

@@ -18,7 +18,7 @@
 //! - [`min_in_sync`] waits for the replicas that `acks=all` requires.
 //! - [`leader`] finds the current leader of a partition, and [`preferred_leader`] returns leadership to the
 //!   preferred replica.
-//! - [`fetch_session`], [`purgatory`] and [`producer_ids`] hold state that the handlers share.
+//! - [`fetch_session`], [`purgatory`], [`shared_responses`] and [`producer_ids`] hold state that the handlers share.
 //! - [`key_lookup`] finds the records of a key.
 //! - [`stored_users`] looks up users, and [`authorizer`] and [`access`] check their permissions.
 //! - [`errors`] maps errors to Kafka's error codes.
@@ -63,6 +63,7 @@ pub mod recovery;
 pub mod schemas;
 pub mod shard;
 pub mod share;
+pub mod shared_responses;
 pub mod stored_users;
 pub mod telemetry;
 pub mod tenants;

@@ -19,6 +19,8 @@ const CHECKS_PER_TRIM: u32 = 2;
 /// A part becomes short when it has limited work in this many checks in a row, and recovers after as many without.
 const CHECKS_TO_CHANGE: u8 = 2;
 
+const PARTS: usize = 8;
+
 const CHECK_THE_DISK: &str = "the disk is slower than the incoming records: check the disk, or move partitions to other brokers";
 
 /// The use of one part of the budget.
@@ -31,7 +33,7 @@ struct PartUsage {
     advice: &'static str,
 }
 
-fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 7] {
+fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; PARTS] {
     let directories = || broker.storage.directories.iter();
     let budgets = Vec::from_iter(directories().map(|it| it.memory()));
     let sum = |name,
@@ -46,7 +48,15 @@ fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 7] {
         effect,
         advice,
     };
-    let (requests, offsets) = (network.memory(), broker.groups.coordinators.memory());
+    let whole = |name, account: &MemoryAccount, effect, advice| PartUsage {
+        name,
+        used_bytes: account.used_bytes(),
+        limit_bytes: account.limit_bytes(),
+        shortages: account.shortages(),
+        effect,
+        advice,
+    };
+    let requests = network.memory();
     [
         PartUsage {
             name: "requests",
@@ -79,14 +89,18 @@ fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 7] {
         ),
         // A log that keeps fewer entries is not short of anything.
         sum("tails", &budgets, |it| &it.tails, "", ""),
-        PartUsage {
-            name: "offsets",
-            used_bytes: offsets.used_bytes(),
-            limit_bytes: offsets.limit_bytes(),
-            shortages: offsets.shortages(),
-            effect: "groups cannot commit offsets for new partitions",
-            advice: "delete unused groups, or raise ottla.offsets.memory.bytes",
-        },
+        whole(
+            "offsets",
+            broker.groups.coordinators.memory(),
+            "groups cannot commit offsets for new partitions",
+            "delete unused groups, or raise ottla.offsets.memory.bytes",
+        ),
+        whole(
+            "transactions",
+            broker.transactions.coordinators.memory(),
+            "producers with a new transactional ID cannot start",
+            "have producers reuse their IDs, lower transactional.id.expiration.ms, or raise ottla.transactions.memory.bytes",
+        ),
         PartUsage {
             name: "producers",
             used_bytes: directories().map(|it| it.producer_memory_bytes()).sum(),
@@ -145,7 +159,8 @@ impl ShortageHistory {
 }
 
 pub(crate) async fn run(broker: Weak<BrokerContext>, network: Arc<SocketServer>) {
-    let (mut histories, mut trimmer) = ([ShortageHistory::default(); 7], HeapTrimmer::default());
+    let (mut histories, mut trimmer) =
+        ([ShortageHistory::default(); PARTS], HeapTrimmer::default());
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for check in (0..CHECKS_PER_TRIM).cycle() {

@@ -18,7 +18,9 @@ use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
-use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, PRODUCERS, READER_RECORD, REPLICAS};
+use super::memory::{
+    BUDGET, CLEANER_BATCH, OFFSETS, PARTITIONS, PRODUCERS, READER_RECORD, REPLICAS, TRANSACTIONS,
+};
 use super::node;
 use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
@@ -122,6 +124,8 @@ impl Config {
             initial,
             memory: setup.memory,
             replicas_max: int(settings.number(REPLICAS)).unsigned_abs(),
+            cluster_partitions_max: size(settings.number(PARTITIONS)),
+            transactions_memory_bytes: size(settings.number(TRANSACTIONS)),
             offsets_memory_bytes: size(settings.number(OFFSETS)),
             audit: is_audited(&settings, authorizer.is_some()),
             authorizer,

@@ -23,14 +23,18 @@ const BUDGETS: [&str; 5] = [
     "ottla.wal.bytes",
 ];
 pub(super) const REPLICAS: &str = "ottla.replicas.max";
+pub(super) const PARTITIONS: &str = "ottla.cluster.partitions.max";
+pub(super) const TRANSACTIONS: &str = "ottla.transactions.memory.bytes";
 pub(super) const OFFSETS: &str = "ottla.offsets.memory.bytes";
 pub(super) const PRODUCERS: &str = "ottla.producers.memory.bytes";
 pub(super) const CLEANER_BATCH: &str = "ottla.cleaner.batch.bytes.max";
 pub(super) const READER_RECORD: &str = "ottla.reader.record.bytes.max";
 /// Each of these defaults is at most the memory limit divided by this, however high the limit is. A replica takes about
 /// half of its divisor, and the rest is left for the budget.
-const CAPS: [(&str, u64); 6] = [
+const CAPS: [(&str, u64); 8] = [
     (REPLICAS, 200 << 10),
+    (PARTITIONS, 2 << 10),
+    (TRANSACTIONS, 8),
     (OFFSETS, 4),
     (CLEANER_BATCH, 4),
     (READER_RECORD, 32),

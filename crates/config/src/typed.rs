@@ -70,6 +70,10 @@ pub struct Config {
     pub memory: super::memory::MemoryLimit,
     /// `ottla.replicas.max`.
     pub replicas_max: u32,
+    /// `ottla.cluster.partitions.max`.
+    pub cluster_partitions_max: usize,
+    /// `ottla.transactions.memory.bytes`.
+    pub transactions_memory_bytes: usize,
     /// `ottla.offsets.memory.bytes`.
     pub offsets_memory_bytes: usize,
     /// `authorizer.class.name`; without an authorizer everybody may do everything.

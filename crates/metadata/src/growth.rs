@@ -5,8 +5,10 @@
 //! without an explicit replication factor get more replicas, a limited number of partitions at a
 //! time. The [placement rule](crate::balance) chooses the brokers; the preferred leader changes where that spreads leadership.
 
+use ottla_protocol::types::NodeId;
+
 use crate::balance::{BalanceInput, ClusterModel};
-use crate::image::{MetadataImage, TopicImage};
+use crate::image::{MetadataImage, PartitionRegistration, TopicImage};
 use crate::operations::TargetReplicas;
 
 /// The next reassignments. `factor` gives the target replication factor of a topic; at most
@@ -16,11 +18,8 @@ pub fn plan_growth(
     factor: impl Fn(&TopicImage) -> i16,
     at_once_max: usize,
 ) -> Vec<TargetReplicas> {
-    let active = image
-        .brokers()
-        .filter(|broker| broker.is_active() && !image.is_cordoned(broker.id));
     let input = BalanceInput {
-        disks: active.map(|broker| (broker.id, Vec::new())).collect(),
+        disks: hosts(image).map(|it| (it, Vec::new())).collect(),
         ..BalanceInput::default()
     };
     let moving = image.moving().filter(|it| it.2.is_changing_replicas());
@@ -30,11 +29,9 @@ pub fn plan_growth(
         let target = target.min(input.disks.len());
         topic.partitions.iter().map(move |it| (it, target))
     });
-    let growing = partitions.enumerate().filter(|(_, (partition, target))| {
-        partition.auto_replication_factor
-            && partition.replicas.len() < *target
-            && !partition.is_changing_replicas()
-    });
+    let growing = partitions
+        .enumerate()
+        .filter(|(_, (partition, target))| lacks_replicas(partition, *target));
     let mut model = None;
     let grown = growing.take(slots).filter_map(|(at, (partition, target))| {
         let model = model.get_or_insert_with(|| ClusterModel::of_cluster(image, &input));
@@ -52,15 +49,36 @@ pub fn plan_growth(
     grown.collect()
 }
 
+/// Tells whether [`plan_growth`] has anything to do in a topic.
+pub fn can_grow(
+    image: &MetadataImage,
+    factor: impl Fn(&TopicImage) -> i16,
+) -> impl Fn(&TopicImage) -> bool {
+    let hosts = hosts(image).count();
+    move |topic| {
+        let target = usize::try_from(factor(topic)).unwrap_or(0).min(hosts);
+        topic.partitions.iter().any(|it| lacks_replicas(it, target))
+    }
+}
+
+fn hosts(image: &MetadataImage) -> impl Iterator<Item = NodeId> {
+    let active = image.brokers().filter(|it| it.is_active()).map(|it| it.id);
+    active.filter(|it| !image.is_cordoned(*it))
+}
+
+fn lacks_replicas(partition: &PartitionRegistration, target: usize) -> bool {
+    partition.auto_replication_factor
+        && partition.replicas.len() < target
+        && !partition.is_changing_replicas()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::image::PartitionRegistration;
     use crate::machine::{MetadataInput, MetadataReply};
     use crate::operations::{AlterReassignments, CompleteReassignment, RegisterBroker};
     use crate::testing::*;
     use ottla_protocol::extensions::placement::ReplicaChoice;
-    use ottla_protocol::types::NodeId;
 
     #[test]
     fn replication_factors_grow_with_the_cluster_a_few_partitions_at_a_time() {

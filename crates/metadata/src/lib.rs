@@ -7,6 +7,7 @@
 //! - [`image`] holds the state that results from applying the records.
 //! - [`snapshot`] stores an image in the log, so that the records before it can be deleted.
 //! - [`reconcile`] plans what a broker must do to match an image.
+//! - [`unsettled`] finds the topics that the controller has to check.
 //!
 //! Invariants:
 //!
@@ -33,3 +34,4 @@ pub mod tenant;
 #[cfg(test)]
 mod testing;
 pub mod topic_name;
+pub mod unsettled;

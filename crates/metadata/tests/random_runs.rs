@@ -457,7 +457,10 @@ fn check_invariants(image: &MetadataImage) {
         assert!(valid.is_ok(), "{valid:?}");
     }
     assert_eq!(groups.len(), image.partition_count());
-    assert!(image.partition_count() <= PARTITIONS_TOTAL_MAX);
+    let limited = image
+        .topics()
+        .filter(|it| !ottla_metadata::topic_name::is_internal(&it.name));
+    assert!(limited.map(|it| it.partitions.len()).sum::<usize>() <= PARTITIONS_TOTAL_MAX);
     assert!(image.cluster_secret().is_some() || image.scram_users().count() == 0);
     assert!(image.cluster_secret().is_some() || image.acls().count() == 0);
     assert!(image.acls().all(|(id, acl)| image.acl_id(acl) == Some(id)));

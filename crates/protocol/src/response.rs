@@ -3,7 +3,7 @@
 //! A frame consists of parts to be written one after the other: one for most responses; encoded fields and
 //! slices of the log for Fetch and ShareFetch. The first part begins with the frame's size.
 
-use bytes::BufMut;
+use bytes::{BufMut, Bytes};
 
 use crate::api::{ApiKey, for_each_api};
 use crate::error::ErrorCode;
@@ -150,6 +150,14 @@ pub fn encode_response(
             .map_err(|error| EncodeError::Codec(error.to_string()))?,
         other => other.write(&mut frame, header.version)?,
     }
+    Ok(frame.finish()?)
+}
+
+/// The frame for a body that is already encoded in the version of this header. A large body is not copied.
+pub fn frame_response(header: &RequestHeader, body: Bytes) -> Result<ResponseFrame, EncodeError> {
+    let mut frame = FrameWriter::new(EXPECTED_BYTES);
+    header.write_response(frame.buffer());
+    frame.insert(body.into());
     Ok(frame.finish()?)
 }
 

@@ -118,6 +118,11 @@ impl GroupLeaders {
             .for_each(|group| self.record_resignation(group, node));
     }
 
+    /// The number of groups that have or had a leader.
+    pub fn count(&self) -> usize {
+        self.known.read().len()
+    }
+
     /// Forgets the resigned leaders of groups that do not exist any more.
     pub fn forget_deleted_groups(&self, is_there: impl Fn(u64) -> bool) {
         let mut all = self.known.write();

@@ -142,7 +142,11 @@ pub(crate) fn is_epoch_exhausted(epoch: ProducerEpoch) -> bool {
 pub struct TransactionCoordinatorState {
     config: TransactionConfig,
     transactions: BTreeMap<String, LoggedTransaction>,
+    memory_bytes: usize,
 }
+
+/// What an idle transactional id takes in this state and in the volatile one, besides its two copies of the text.
+const ID_BYTES: usize = 340;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LoggedTransaction {
@@ -157,6 +161,7 @@ impl TransactionCoordinatorState {
         TransactionCoordinatorState {
             config,
             transactions: BTreeMap::new(),
+            memory_bytes: 0,
         }
     }
 
@@ -167,7 +172,7 @@ impl TransactionCoordinatorState {
     /// Applies the record at this offset of the log.
     pub fn apply(&mut self, at: Offset, record: &TransactionRecord) {
         let transactional_id = &record.transactional_id;
-        match &record.value {
+        let before = match &record.value {
             Some(value) => {
                 let transaction = value.transaction.clone();
                 let logged = LoggedTransaction { transaction, at };
@@ -175,6 +180,14 @@ impl TransactionCoordinatorState {
             }
             None => self.transactions.remove(transactional_id),
         };
+        let bytes = ID_BYTES + 2 * transactional_id.len();
+        self.memory_bytes += record.value.as_ref().map_or(0, |_| bytes);
+        self.memory_bytes -= before.map_or(0, |_| bytes);
+    }
+
+    /// The estimated memory of the transactional ids.
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes
     }
 
     pub fn get(&self, transactional_id: &str) -> Option<&TransactionMetadata> {

@@ -1,6 +1,7 @@
 //! A broker with an authorizer, whose clients sign in with passwords.
 
 use std::fmt::Write as _;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -76,7 +77,9 @@ impl AuthorizedBroker {
     }
 
     pub(crate) fn with_settings(&self, settings: &str, arguments: &[&str]) -> Tool {
-        let file = self.file("client.properties", settings.as_bytes());
+        // Commands of several users can run at once.
+        let name = BuildHasherDefault::<DefaultHasher>::default().hash_one(settings);
+        let file = self.file(&format!("{name}.properties"), settings.as_bytes());
         offline(arguments)
             .args(["-b", &self.broker.bootstrap_with(LISTENER)])
             .arg("--command-config")

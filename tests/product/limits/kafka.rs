@@ -107,7 +107,7 @@ pub(super) fn batch_with_commands(broker: &JobBroker) {
     expect_rejected(broker, "later", &builder.build().unwrap(), "headers");
 }
 
-fn call<R: ApiRequest>(access: &RecordAccess, request: &R, version: i16) -> R::Response {
+pub(super) fn call<R: ApiRequest>(access: &RecordAccess, request: &R, version: i16) -> R::Response {
     access.runtime.block_on(async {
         let connection = access.client.connection(NodeId(1)).await.unwrap();
         connection

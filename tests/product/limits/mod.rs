@@ -2,6 +2,7 @@
 
 mod http;
 mod kafka;
+mod large_cluster;
 
 use std::sync::mpsc;
 use std::thread;
@@ -11,6 +12,10 @@ use ottla_tests::folders::workspace;
 use ottla_tests::{Suite, Tool, standalone_cases};
 
 use crate::product::common::job_broker::JobBroker;
+use large_cluster::{
+    clients_that_list_a_large_cluster_together_see_only_their_own_topics,
+    transactions_work_at_the_limits_on_partitions_and_transactional_ids,
+};
 
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
 /// Far more than any row takes in a debug build on a busy machine.
@@ -67,6 +72,8 @@ pub(crate) fn suite() -> Suite {
         each_row_of_the_table_has_a_test,
         each_limit_acts_soon_and_in_little_memory,
         many_configs_are_described_in_little_memory,
+        clients_that_list_a_large_cluster_together_see_only_their_own_topics,
+        transactions_work_at_the_limits_on_partitions_and_transactional_ids,
     );
     suite
 }

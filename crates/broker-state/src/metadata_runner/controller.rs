@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ottla_metadata::growth::plan_growth;
+use ottla_metadata::growth::{can_grow, plan_growth};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::operations::{
     AlterReassignments, CreateClusterSecret, DeleteExpiredTokens, FenceBroker, ReplaceLogDirectory,
     SetWitnesses, replicas_in_lost_directories,
 };
 use ottla_metadata::record::ClusterSecret;
+use ottla_metadata::unsettled::UnsettledTopics;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset};
@@ -72,7 +73,7 @@ impl Controller {
 
     async fn run_loop(self) {
         let mut sessions = BrokerSessions::default();
-        let mut checked_image: Option<Arc<MetadataImage>> = None;
+        let mut unsettled = UnsettledTopics::default();
         // The epoch in which this broker leads, and what was committed when that was noticed.
         let mut led = (LeaderEpoch::UNKNOWN, Offset::ZERO);
         loop {
@@ -82,7 +83,7 @@ impl Controller {
             let Some(epoch) = self.partition.leading_epoch() else {
                 // A new leader gives every broker a whole session timeout to be heard.
                 sessions = BrokerSessions::default();
-                checked_image = None;
+                unsettled = UnsettledTopics::default();
                 continue;
             };
             // If it is cut off, the silence of the others is not their fault.
@@ -127,19 +128,25 @@ impl Controller {
                     let _ = self.metadata.create_cluster_secret(create).await;
                 }
             }
-            if checked_image
-                .as_ref()
-                .is_none_or(|it| !Arc::ptr_eq(it, &image))
-            {
-                let first = replicas_in_lost_directories(&image)
-                    .next()
-                    .map(|(broker, ..)| broker);
-                match first {
-                    Some(broker) => self.renew_replicas(&image, broker).await,
-                    None if self.grow(&image).await || self.place_witnesses(&image).await => {}
-                    None => checked_image = Some(image),
-                }
+            if unsettled.follow(&image) {
+                self.settle(&image, &mut unsettled).await;
             }
+        }
+    }
+
+    /// Makes the next change that these topics need.
+    async fn settle(&self, image: &MetadataImage, topics: &mut UnsettledTopics) {
+        let lost = replicas_in_lost_directories(image, topics.iter())
+            .map(|it| it.0)
+            .next();
+        if let Some(broker) = lost {
+            return self.renew_replicas(image, broker).await;
+        }
+        let can_grow = can_grow(image, &self.replication_factor);
+        let lacks_replicas = topics.iter().any(|it| can_grow(it));
+        if !(lacks_replicas && self.grow(image).await || self.place_witnesses(image, topics).await)
+        {
+            topics.settle(can_grow);
         }
     }
 
@@ -197,10 +204,10 @@ impl Controller {
     }
 
     /// Returns whether there was anything to change.
-    async fn place_witnesses(&self, image: &MetadataImage) -> bool {
+    async fn place_witnesses(&self, image: &MetadataImage, topics: &UnsettledTopics) -> bool {
         let hosts = image.surviving_brokers();
         let can_grow = hosts.filter(|it| !image.is_cordoned(it.id)).count() > 2;
-        let plan = SetWitnesses::plan(image, |topic, partition| {
+        let plan = SetWitnesses::plan(image, topics.iter(), |topic, partition| {
             let will_grow = can_grow
                 && partition.auto_replication_factor
                 && (self.replication_factor)(topic) > 2;

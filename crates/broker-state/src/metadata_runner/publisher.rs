@@ -146,8 +146,12 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
         }
         self.log_broken_rules(&delta, &next);
         let is_deleted = |change: &TopicChange| matches!(change, TopicChange::Deleted(_));
-        if delta.topics.iter().any(is_deleted) {
-            let partitions = next.topics().flat_map(|topic| &topic.partitions);
+        // This visits all partitions, so it waits until the deleted ones are a good share of them.
+        let is_worthwhile = self.peers.leaders().count() > next.partition_count() * 9 / 8;
+        if is_worthwhile && delta.topics.iter().any(is_deleted) {
+            let partitions = next
+                .topics_in_any_order()
+                .flat_map(|topic| &topic.partitions);
             let groups: HashSet<u64> = partitions.map(|it| it.group_id).collect();
             self.peers.leaders().forget_deleted_groups(|group| {
                 group == METADATA_GROUP_ID || groups.contains(&group)

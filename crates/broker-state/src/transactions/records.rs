@@ -7,6 +7,10 @@ use ottla_transactions::record::{self, TransactionRecord};
 use crate::shard::{LoggedStateMachine, UndecodableRecord};
 
 impl LoggedStateMachine for TransactionStateMachine {
+    fn charged_bytes(state: &Self::State) -> usize {
+        state.memory_bytes()
+    }
+
     fn encode(record: &TransactionRecord) -> RecordBytes {
         record::encode(record)
     }

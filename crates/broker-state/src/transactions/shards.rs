@@ -22,6 +22,7 @@ pub fn start(
     partitions: Arc<ReplicaManager>,
     clock: Arc<dyn Clock>,
     config: TransactionConfig,
+    memory_bytes: usize,
 ) -> (Arc<TransactionShards>, ShardManagerTask) {
     let options = ShardManagerOptions {
         topic: TRANSACTION_STATE,
@@ -30,7 +31,7 @@ pub fn start(
         clock,
         initial_state: TransactionCoordinatorState::new(config),
         feed: None,
-        memory: MemoryAccount::new(usize::MAX),
+        memory: MemoryAccount::new(memory_bytes),
     };
     TransactionShards::start(options, |_, _, _| {})
 }

@@ -149,6 +149,7 @@ fn broker_context(
             quotas: client_quotas,
             tenants: Default::default(),
             telemetry: Default::default(),
+            all_metadata: Default::default(),
         },
         storage: StorageComponents {
             directories,

@@ -40,6 +40,7 @@ impl Coordinators {
             Arc::clone(&cluster.partitions),
             Arc::clone(&context.clock),
             context.config.transactions.coordinator.clone(),
+            context.config.transactions_memory_bytes,
         );
         let (share_coordinators, following_share) = share::start(
             Arc::clone(&cluster.metadata_cache),

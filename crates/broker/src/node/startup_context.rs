@@ -225,6 +225,9 @@ fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault
             .into_iter()
             .filter(|it| ottla_metadata::policy::is_cluster_policy(&it.0))
             .collect(),
-        limits: Default::default(),
+        limits: ottla_metadata::operations::TopicLimits {
+            partitions_total_max: config.cluster_partitions_max,
+            ..Default::default()
+        },
     })
 }

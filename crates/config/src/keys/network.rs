@@ -85,6 +85,23 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          limit, the default is one replica for each 200 KiB of the limit.",
     ),
     SettingDefinition::new(
+        "ottla.cluster.partitions.max",
+        SettingType::Int,
+        Some("1000000"),
+        SettingValidator::AtLeast(1),
+        "The number of partitions in the cluster above which new topics and partitions are rejected, except for internal \
+         topics. The controller's value applies. Under a memory limit, the default is at most one partition for each \
+         2 KiB of the limit.",
+    ),
+    SettingDefinition::new(
+        "ottla.transactions.memory.bytes",
+        SettingType::Long,
+        Some("2147483648"),
+        SettingValidator::AtLeast(1),
+        "The memory for transactional IDs. When it is used up, producers with a known ID go on, but a new ID is rejected \
+         until others have expired. Under a memory limit, the default is at most an eighth of the limit.",
+    ),
+    SettingDefinition::new(
         "ottla.offsets.memory.bytes",
         SettingType::Long,
         Some("2147483648"),

@@ -215,6 +215,11 @@ impl MetadataImage {
         self.brokers.values()
     }
 
+    /// Whether the same brokers are registered, in the same state.
+    pub fn has_same_brokers(&self, other: &MetadataImage) -> bool {
+        self.brokers == other.brokers && self.recovery == other.recovery
+    }
+
     pub fn broker(&self, id: NodeId) -> Option<&Arc<BrokerRegistration>> {
         self.brokers.get(&id)
     }

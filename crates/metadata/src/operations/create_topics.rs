@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_cannot_exceed_its_partition_limit() {
+    fn only_internal_topics_can_exceed_the_partition_limit_of_the_cluster() {
         let mut harness = cluster(1);
         let limits = TopicLimits {
             partitions_total_max: 5,
@@ -237,11 +237,12 @@ mod tests {
             new_topic("a", 3, 1),
             new_topic("b", 3, 1),
             new_topic("c", 2, 1),
+            new_topic(CONSUMER_OFFSETS, 50, 1),
         ];
         let outcomes = create_topics(&mut harness, limited(topics, limits));
         assert!(outcomes[0].result.is_ok() && outcomes[2].result.is_ok());
         assert_error_code(outcomes[1].result.clone(), ErrorCode::PolicyViolation);
-        assert_eq!(harness.state().partition_count(), 5);
+        assert_eq!(harness.state().partition_count(), 55);
     }
 
     #[test]

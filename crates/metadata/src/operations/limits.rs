@@ -72,7 +72,7 @@ pub struct TopicLimits {
     pub partitions_per_request_max: usize,
     /// The maximum number of records that a request may write; Kafka's value.
     pub records_per_request_max: usize,
-    /// The maximum number of partitions in the cluster.
+    /// `ottla.cluster.partitions.max`.
     pub partitions_total_max: usize,
     /// The simulator's `PlantedBug::GrantsNotCounted`, which a pure crate cannot ask for.
     #[cfg(ottla_sim)]
@@ -84,7 +84,7 @@ impl Default for TopicLimits {
         Self {
             partitions_per_request_max: 10_000,
             records_per_request_max: 10_000,
-            partitions_total_max: 200_000,
+            partitions_total_max: 1_000_000,
             #[cfg(ottla_sim)]
             forgets_grants: false,
         }

@@ -95,21 +95,22 @@ impl<'a> PartitionPlan<'a> {
     }
 
     /// An error if the cluster would exceed its partition limit, or a broker its replica limit. Internal topics are
-    /// exempt from the latter, because groups and transactions cannot work without them.
+    /// exempt, because groups and transactions cannot work without them.
     pub(super) fn check_limits(
         &mut self,
         topic: &str,
         additional: &[PartitionAssignment],
     ) -> Result<(), MetadataError> {
-        let total = self.total.saturating_add(additional.len());
-        if total > self.limits.partitions_total_max {
-            return Err(too_large(
-                "the cluster would exceed its maximum number of partitions: request fewer partitions, or \
-                 delete unused topics",
-            ));
-        }
         if is_internal(topic) {
             return Ok(());
+        }
+        let total = self.total.saturating_add(additional.len());
+        if total > self.limits.partitions_total_max {
+            return Err(too_large(&format!(
+                "the cluster would have {total} partitions, but its maximum is {}: request fewer partitions, delete \
+                 unused topics, or raise ottla.cluster.partitions.max",
+                self.limits.partitions_total_max
+            )));
         }
         let replicas = additional.iter().flat_map(|it| &it.replicas);
         for (id, added) in count_by_broker(replicas) {

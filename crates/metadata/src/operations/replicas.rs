@@ -337,7 +337,7 @@ impl ReplaceLogDirectory {
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         check_epoch(image, self.broker, self.broker_epoch)?;
-        let mut records: Vec<MetadataRecord> = replicas_in_lost_directories(image)
+        let mut records: Vec<MetadataRecord> = replicas_in_lost_directories(image, image.topics())
             .filter(|(node, ..)| *node == self.broker)
             .take(PARTITIONS_PER_REQUEST_MAX)
             .filter_map(|(node, topic, number)| {
@@ -354,10 +354,11 @@ impl ReplaceLogDirectory {
 
 /// Replicas in log directories that their brokers no longer have, if another replica of the
 /// partition has its data.
-pub fn replicas_in_lost_directories(
-    image: &MetadataImage,
-) -> impl Iterator<Item = (NodeId, &TopicImage, i32)> {
-    image.topics().flat_map(move |topic| {
+pub fn replicas_in_lost_directories<'a>(
+    image: &'a MetadataImage,
+    topics: impl Iterator<Item = &'a std::sync::Arc<TopicImage>>,
+) -> impl Iterator<Item = (NodeId, &'a TopicImage, i32)> {
+    topics.flat_map(move |topic| {
         let partitions = topic.partitions.iter().zip(0..);
         partitions.flat_map(move |(partition, number)| {
             let misplaced = partition.members().filter(move |(node, directory)| {

@@ -6,6 +6,7 @@
 //! is complete. It stays where it is while its broker is down, until the balancer counts that broker as dead.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use ottla_protocol::types::{NodeId, TopicId};
 use serde::{Deserialize, Serialize};
@@ -25,13 +26,14 @@ pub struct SetWitnesses {
 }
 
 impl SetWitnesses {
-    /// The next changes; none if all is as it should be. `is_wanted` is asked for partitions with two replicas.
-    pub fn plan(
+    /// The next changes in these topics; none if all is as it should be. `is_wanted` is asked for partitions with two replicas.
+    pub fn plan<'a>(
         image: &MetadataImage,
+        topics: impl Iterator<Item = &'a Arc<TopicImage>>,
         is_wanted: impl Fn(&TopicImage, &PartitionRegistration) -> bool,
     ) -> SetWitnesses {
         let mut placer = WitnessPlacer::new(image);
-        let all = image.topics().flat_map(|topic| {
+        let all = topics.flat_map(|topic| {
             let partitions = topic.partitions.iter().zip(0..);
             partitions.map(move |(it, number)| (topic, number, it))
         });

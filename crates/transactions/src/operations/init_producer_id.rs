@@ -24,6 +24,8 @@ pub struct InitProducerId {
     pub fresh_producer_id: Option<i64>,
     /// The cluster's `transaction.version`.
     pub server_version: i16,
+    /// Whether the transactional ids on this broker have used up their memory.
+    pub is_memory_full: bool,
 }
 
 impl InitProducerId {
@@ -69,6 +71,7 @@ impl InitProducerId {
         let known = state.get(&self.transactional_id);
         let before = match known {
             Some(known) => known.clone(),
+            None if self.is_memory_full => return Err(ErrorCode::CoordinatorNotAvailable.into()),
             None => TransactionMetadata::new(
                 self.fresh_producer_id
                     .ok_or(TransactionRequestError::NeedsProducerId)?,

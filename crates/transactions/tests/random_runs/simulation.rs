@@ -199,6 +199,7 @@ impl TransactionSimulation {
             expected,
             fresh_producer_id: None,
             server_version: self.version,
+            is_memory_full: false,
         })
     }
 

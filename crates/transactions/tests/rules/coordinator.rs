@@ -28,6 +28,7 @@ pub(crate) struct TransactionCoordinatorHarness {
     pub(crate) machine: StateMachineHarness<TransactionStateMachine>,
     pub(crate) version: i16,
     pub(crate) fresh: i64,
+    pub(crate) is_memory_full: bool,
 }
 
 pub(crate) fn persist(record: &TransactionRecord) -> TransactionRecord {
@@ -51,6 +52,7 @@ impl TransactionCoordinatorHarness {
             machine: StateMachineHarness::new(empty, RunnerLimits::default(), persist),
             version,
             fresh: 1_000,
+            is_memory_full: false,
         }
     }
 
@@ -71,6 +73,7 @@ impl TransactionCoordinatorHarness {
                 expected,
                 fresh_producer_id,
                 server_version: self.version,
+                is_memory_full: self.is_memory_full,
             };
             match self.machine.execute(TransactionInput::InitProducerId(init)) {
                 TransactionReply::InitProducerId(Ok(producer)) => return Ok(producer),

@@ -424,3 +424,21 @@ fn invalid_requests_are_rejected() {
     assert_eq!(check(ID, 900_000), Ok(()));
     assert_eq!(check("", 900_000), Err(InvalidRequest));
 }
+
+#[test]
+fn only_a_new_transactional_id_needs_memory() {
+    let mut coordinator = TransactionCoordinatorHarness::new(2);
+    coordinator.is_memory_full = true;
+    assert_eq!(
+        coordinator.init_as(None),
+        Err(ErrorCode::CoordinatorNotAvailable)
+    );
+    assert_eq!(coordinator.machine.state().memory_bytes(), 0);
+    coordinator.is_memory_full = false;
+    coordinator.init();
+    let bytes = coordinator.machine.state().memory_bytes();
+    assert!(bytes > 0);
+    coordinator.is_memory_full = true;
+    coordinator.init();
+    assert_eq!(coordinator.machine.state().memory_bytes(), bytes);
+}

@@ -12,17 +12,18 @@ use std::sync::Arc;
 
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{MetadataView, RequestContext};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::{TopicName, is_internal};
-use ottla_network::server::TopicUse;
+use ottla_network::server::{ResponseAction, TopicUse};
 use ottla_protocol::extensions::links::SET_ASIDE_TAG;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use ottla_protocol::messages::{MetadataRequest, MetadataResponse, StrBytes};
-use ottla_protocol::{ErrorCode, TopicId};
+use ottla_protocol::messages::{Encodable, MetadataRequest, MetadataResponse, StrBytes};
+use ottla_protocol::response::{Response, frame_response};
+use ottla_protocol::{ErrorCode, ErrorCodes, TopicId};
 
 use super::cluster_view;
 use crate::handlers::topics::auto_create;
@@ -39,14 +40,22 @@ const LAST_WITH_CLUSTER_OPERATIONS: i16 = 10;
 const FIRST_WITH_TOPIC_IDS: i16 = 12;
 /// First version whose request says whether topics may be created; before, they may.
 const FIRST_WITH_CREATION_CHOICE: i16 = 4;
+/// Listing so many partitions keeps a network thread for about two milliseconds.
+const PARTITIONS_LISTED_INLINE_MAX: usize = 1_000;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: MetadataRequest) -> Reply {
     if let Err(code) = check(call, &request) {
         return Access::open(Open::Rejection).now(rejected(request, code));
     }
     let query = MetadataQuery::of(call, &request);
-    let (may_create, missing) = query.to_create(call, &call.metadata_image());
-    if missing.is_empty() {
+    let image = call.metadata_image();
+    let (may_create, missing) = query.to_create(call, &image);
+    let is_large = matches!(query.topics, RequestedTopics::All)
+        && image.partition_count() > PARTITIONS_LISTED_INLINE_MAX;
+    // A broker that is cut off sends its clients elsewhere, for which the dispatcher has to see the errors in the response.
+    if is_large && !call.broker.peers.is_cut_off() {
+        return may_create.act_later(list_large_cluster(call, query));
+    } else if missing.is_empty() {
         let (access, response) = respond(call, &query);
         return access.now(response);
     }
@@ -63,6 +72,61 @@ pub(crate) fn handle(call: RequestContext<'_>, request: MetadataRequest) -> Repl
         let (_, response) = respond(call, &query);
         response
     })
+}
+
+fn list_large_cluster(
+    call: RequestContext<'_>,
+    query: MetadataQuery,
+) -> impl Future<Output = ResponseAction> + use<> {
+    let request = Arc::new((
+        Arc::clone(call.broker),
+        Arc::clone(call.peer),
+        call.header.clone(),
+        query,
+    ));
+    let (viewed, built) = (Arc::clone(&request), Arc::clone(&request));
+    let view = move || {
+        let (broker, peer, header, query) = &*viewed;
+        let call = RequestContext {
+            broker,
+            peer,
+            header,
+        };
+        // Without a controller, the connections are sent to different brokers.
+        let is_personal =
+            query.cluster_operations || query.topic_operations || !broker.peers.has_controller();
+        MetadataView {
+            version: call.version(),
+            listener: Arc::clone(&peer.listener),
+            topics: visible_topics(call, &call.metadata_image(), query).1,
+            connection: is_personal.then_some(peer.connection_id),
+        }
+    };
+    let build = move |view: &MetadataView| {
+        let (broker, peer, header, query) = &*built;
+        let (call, image) = (
+            RequestContext {
+                broker,
+                peer,
+                header,
+            },
+            broker.metadata_cache.current(),
+        );
+        let topics = view.topics.iter().map(|it| existing(call, &image, it));
+        let (response, mut body) = (response(call, &image, query, topics.collect()), Vec::new());
+        response.encode(&mut body, view.version).ok()?;
+        body.shrink_to_fit();
+        Response::from(response)
+            .for_each_error(|code| broker.metrics.requests.error(header.api.key.code(), code));
+        Some(body)
+    };
+    async move {
+        let (broker, _, header, _) = &*request;
+        let memory = &broker.storage.directories.first().memory().responses;
+        let body = broker.clients.all_metadata.get(memory, view, build).await;
+        let frame = body.and_then(|it| frame_response(header, it).ok());
+        frame.map_or(ResponseAction::CloseConnection, ResponseAction::SendEncoded)
+    }
 }
 
 /// Null names and topic ids are valid only in versions that have them; each topic needs one of the two.
@@ -173,7 +237,25 @@ fn may_be_created(call: RequestContext<'_>, name: &str) -> bool {
 fn respond(call: RequestContext<'_>, query: &MetadataQuery) -> (Access, MetadataResponse) {
     let image = call.metadata_image();
     let (access, topics) = topics(call, &image, query);
-    let brokers = cluster_view::brokers(call, &image, false);
+    (access, response(call, &image, query, topics))
+}
+
+fn response(
+    call: RequestContext<'_>,
+    image: &MetadataImage,
+    query: &MetadataQuery,
+    mut topics: Vec<MetadataResponseTopic>,
+) -> MetadataResponse {
+    if query.topic_operations && call.version() >= FIRST_WITH_OPERATIONS {
+        let secret = ErrorCode::TopicAuthorizationFailed.code();
+        for topic in topics.iter_mut().filter(|topic| topic.error_code != secret) {
+            if let Some(name) = &topic.name {
+                topic.topic_authorized_operations =
+                    call.allowed_operations(AclResource::Topic(name));
+            }
+        }
+    }
+    let brokers = cluster_view::brokers(call, image, false);
     let controller = cluster_view::controller(call, &brokers);
     let brokers = brokers.into_iter().map(|broker| {
         MetadataResponseBroker::default()
@@ -200,7 +282,22 @@ fn respond(call: RequestContext<'_>, query: &MetadataQuery) -> (Access, Metadata
                 0
             };
     }
-    (access, response)
+    response
+}
+
+fn visible_topics(
+    call: RequestContext<'_>,
+    image: &MetadataImage,
+    query: &MetadataQuery,
+) -> (Access, Vec<Arc<TopicImage>>) {
+    let listed = image
+        .topics()
+        .filter(|it| query.lists_set_aside || !it.is_set_aside());
+    let (access, topics) = call.authorize_each(listed, move |topic| {
+        call.may(Operation::Describe, AclResource::Topic(&topic.name))
+    });
+    let shown = topics.filter(|(_, allowed)| *allowed);
+    (access, shown.map(|(topic, _)| Arc::clone(topic)).collect())
 }
 
 fn topics(
@@ -208,17 +305,13 @@ fn topics(
     image: &MetadataImage,
     query: &MetadataQuery,
 ) -> (Access, Vec<MetadataResponseTopic>) {
-    let (access, mut topics): (_, Vec<MetadataResponseTopic>) = match &query.topics {
+    match &query.topics {
         RequestedTopics::All => {
-            let listed = image
-                .topics()
-                .filter(|it| query.lists_set_aside || !it.is_set_aside());
-            let (access, topics) = call.authorize_each(listed, |topic| {
-                call.may(Operation::Describe, AclResource::Topic(&topic.name))
-            });
-            let shown = topics.filter(|(_, allowed)| *allowed);
-            let shown = shown.map(|(topic, _)| existing(call, image, topic));
-            (access, shown.collect())
+            let (access, topics) = visible_topics(call, image, query);
+            (
+                access,
+                topics.iter().map(|it| existing(call, image, it)).collect(),
+            )
         }
         RequestedTopics::Named(names) => {
             let (access, names) = call.authorize_each(names, |name| may_describe(call, name));
@@ -250,17 +343,7 @@ fn topics(
             });
             (access, topics.collect())
         }
-    };
-    if query.topic_operations && call.version() >= FIRST_WITH_OPERATIONS {
-        let secret = ErrorCode::TopicAuthorizationFailed.code();
-        for topic in topics.iter_mut().filter(|topic| topic.error_code != secret) {
-            if let Some(name) = &topic.name {
-                topic.topic_authorized_operations =
-                    call.allowed_operations(AclResource::Topic(name));
-            }
-        }
     }
-    (access, topics)
 }
 
 fn may_describe(call: RequestContext<'_>, name: &str) -> bool {

@@ -118,6 +118,7 @@ fn transactional(
                 expected: (expected.id != NONE).then_some(expected),
                 fresh_producer_id,
                 server_version: transaction_version(&broker),
+                is_memory_full: broker.transactions.coordinators.is_memory_full(),
             })
         });
     access.later(async move {

@@ -218,7 +218,7 @@ fn replicas_of_an_emptied_disk_are_rebuilt_on_it() {
     );
     fence(&mut harness, 3);
     register_emptied(&mut harness, 3).unwrap();
-    let found: Vec<_> = replicas_in_lost_directories(harness.state())
+    let found: Vec<_> = replicas_in_lost_directories(harness.state(), harness.state().topics())
         .map(|it| (it.0, it.2))
         .collect();
     assert_eq!(found, [(NodeId(3), 0)]);

@@ -21,7 +21,7 @@ fn partitions(harness: &MetadataHarness) -> Vec<PartitionRegistration> {
 
 /// Does what the controller does; returns the number of changes.
 fn place(harness: &mut MetadataHarness) -> usize {
-    let plan = SetWitnesses::plan(harness.state(), |_, _| true);
+    let plan = SetWitnesses::plan(harness.state(), harness.state().topics(), |_, _| true);
     let count = plan.partitions.len();
     harness.execute(MetadataInput::SetWitnesses(plan));
     count
@@ -242,7 +242,10 @@ fn a_lost_replica_starts_empty_only_after_its_group_has_removed_it() {
         let lost = partitions(&harness).remove(0);
         assert_eq!(lost.directory(broker), Some(LOST_DIRECTORY));
         assert!(lost.target_voters().iter().all(|it| it.0 != broker));
-        assert_eq!(replicas_in_lost_directories(harness.state()).count(), 0);
+        assert_eq!(
+            replicas_in_lost_directories(harness.state(), harness.state().topics()).count(),
+            0
+        );
 
         complete(&mut harness);
         let next = partitions(&harness).remove(0);

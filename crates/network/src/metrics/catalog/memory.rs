@@ -5,7 +5,7 @@ use super::{MetricDefinition, counter, gauge};
 pub(super) const MEMORY: &[MetricDefinition] = &[
     gauge(
         "ottla_memory_used_bytes",
-        "Memory in use in a part of ottla.memory.budget.bytes: requests, unwritten, responses, replication or tails. The parts offsets and producers are limited by ottla.offsets.memory.bytes and ottla.producers.memory.bytes.",
+        "Memory in use in a part of ottla.memory.budget.bytes: requests, unwritten, responses, replication or tails. The parts offsets, transactions and producers are limited by ottla.offsets.memory.bytes, ottla.transactions.memory.bytes and ottla.producers.memory.bytes.",
     )
     .by(&["part"]),
     gauge("ottla_memory_limit_bytes", "The size of a part of the memory budget.").by(&["part"]),
