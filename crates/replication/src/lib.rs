@@ -8,7 +8,7 @@
 //!
 //! - `peer_delays` derives time limits from the measured delay of the other brokers.
 //! - `transport` carries requests between brokers.
-//! - `types`, `entry` and `type_config` define the types and log entries that openraft works with.
+//! - `types`, `entry`, `type_config` and `raft_runtime` define the types, log entries and channels that openraft works with.
 //! - `gaps` lets a few entries stand for all that compaction has removed.
 //! - `replica` holds the state of one replica.
 //! - `log_store` and `state_machine` implement the two traits that openraft calls. `committed_gaps` prepares a log for them.
@@ -53,6 +53,7 @@ mod peer_delays;
 mod quorum;
 mod raft_config;
 mod raft_rpc;
+mod raft_runtime;
 mod renewal_limit;
 mod replica;
 mod room;

@@ -5,11 +5,11 @@ use crate::types::{DirectoryId, LeaderId, Membership, RaftNodeId, Term, Vote};
 
 /// The async runtime of all groups.
 #[cfg(not(ottla_sim))]
-type Runtime = openraft_rt_tokio::TokioRuntime;
+type Runtime = crate::raft_runtime::RaftRuntime;
 /// The same runtime, without a random source of its own.
 #[cfg(ottla_sim)]
 pub(crate) type Runtime =
-    openraft_rt::deterministic_rng::DeterministicRng<openraft_rt_tokio::TokioRuntime>;
+    openraft_rt::deterministic_rng::DeterministicRng<crate::raft_runtime::RaftRuntime>;
 
 /// openraft's type configuration, the same for every group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
