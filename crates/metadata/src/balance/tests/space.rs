@@ -216,7 +216,8 @@ fn a_rebuild_does_not_wait_for_the_moves_of_an_administrator() {
     assert!(sized.cluster.plan().is_empty());
     sized.kill(1);
     sized.cluster.input.dead.insert(NodeId(1));
-    assert_eq!(sized.cluster.plan().len(), 4);
+    // The broker has the two other partitions of the topic, and four empty ones.
+    assert_eq!(sized.cluster.plan().len(), 6);
 }
 
 #[test]
