@@ -33,6 +33,7 @@ impl BenchLog {
         let options = LogDirOptions {
             clock: Arc::new(SystemClock::default()),
             io_driver: IoDriver::Workers,
+            writers: 1,
             open_files_max: 100,
             mapped_files_max: 100,
             reserve_bytes: 0,

@@ -57,6 +57,12 @@ enum Measurement {
         #[arg(allow_hyphen_values = true)]
         options: Vec<String>,
     },
+    /// Brokers with tens of thousands of partitions or with many threads, optionally beside another program
+    Scale {
+        /// Options of the program; see `-- --help`
+        #[arg(last = true)]
+        options: Vec<String>,
+    },
     /// Delayed records and expected offsets on three brokers: lateness, pending or conditional
     Timers {
         /// Options of the program; see `-- --help`
@@ -80,6 +86,7 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
         Measurement::Instructions { options } => ("instructions", options),
         Measurement::Links { options } => ("links", options),
         Measurement::Lookups { options } => ("lookups", options),
+        Measurement::Scale { options } => ("scale", options),
         Measurement::Timers { options } => ("timers", options),
         Measurement::Versus { options } => ("versus", options),
     };
@@ -93,7 +100,7 @@ fn command_of(program: &str) -> CommandResult<Command> {
             let script = format!("tests/long/{program}/run");
             return Ok(shell::command(shell::root().join(script)));
         }
-        "links" | "lookups" | "timers" => {
+        "links" | "lookups" | "scale" | "timers" => {
             command.env("OTTLA_BIN", shell::broker_under_test()?);
         }
         _ => {}

@@ -302,3 +302,23 @@ fn remove_inner<K: Clone + Ord, I: Clone + Ord, V: Clone>(
     }
     removed
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn twice_as_many_clients_as_fit_evict_the_oldest() {
+        let (mut compiled, rights) = (CompiledRights::default(), Arc::<ClientRights>::default());
+        let fitting = COMPILED_RIGHTS_BYTES_MAX / rights.memory_bytes();
+        let (user, client) = (
+            |it: usize| Principal::user(it.to_string()),
+            Circumstances::default(),
+        );
+        for number in 0..2 * fitting {
+            compiled.insert(&user(number), client.clone(), Arc::clone(&rights));
+        }
+        let kept = [fitting - 1, fitting].map(|it| compiled.find(&user(it), &client).is_some());
+        assert_eq!((kept, compiled.by_client.len()), ([false, true], fitting));
+    }
+}

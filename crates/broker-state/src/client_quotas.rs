@@ -14,6 +14,7 @@ use ottla_network::metrics::Metrics;
 use ottla_network::server::{ClientPeer, HandledRequest};
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, Hashing};
+use ottla_platform::work::lane_of;
 use ottla_protocol::request::RequestHeader;
 use ottla_protocol::response::Response;
 use ottla_protocol::token_bucket::TokenBucket;
@@ -22,14 +23,16 @@ use parking_lot::Mutex;
 use crate::limits::QUOTA_CLIENTS_MAX;
 use crate::metadata_cache::MetadataCache;
 
+const SHARDS: usize = 8;
+
 pub struct ClientQuotas {
     metadata_cache: Arc<MetadataCache>,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
     saved_max_ms: f64,
     hashing: Hashing,
-    /// By a hash of what the client shares its quota with. The lock is held for a single update.
-    buckets: Mutex<HashMap<u64, TokenBucket>>,
+    /// By a hash of what the client shares its quota with. A lock is held for a single update.
+    buckets: [Mutex<HashMap<u64, TokenBucket>>; SHARDS],
 }
 
 /// A client as quotas see it.
@@ -61,7 +64,7 @@ impl ClientQuotas {
             metrics,
             saved_max_ms: milliseconds(windows.clients),
             hashing: Hashing::default(),
-            buckets: Mutex::default(),
+            buckets: Default::default(),
         }
     }
 
@@ -72,7 +75,7 @@ impl ClientQuotas {
 
     /// Clients whose use is remembered.
     pub fn clients(&self) -> usize {
-        self.buckets.lock().len()
+        self.buckets.iter().map(|it| it.lock().len()).sum()
     }
 
     /// How many bytes of records a Fetch of this client may return: what it can have in a second.
@@ -104,10 +107,10 @@ impl ClientQuotas {
         let client_id = quota.by_client_id.then_some(client.client_id);
         let sharing = self.hashing.hash_one((key, user, client_id));
         let (rate, now_ms) = (quota.per_second, milliseconds(self.clock.monotonic()));
-        let buckets = &mut *self.buckets.lock();
-        if buckets.len() >= QUOTA_CLIENTS_MAX && !buckets.contains_key(&sharing) {
+        let buckets = &mut *self.buckets[lane_of(sharing, SHARDS)].lock();
+        if buckets.len() >= QUOTA_CLIENTS_MAX / SHARDS && !buckets.contains_key(&sharing) {
             buckets.retain(|_, bucket| !bucket.is_idle(self.saved_max_ms, now_ms));
-            if buckets.len() >= QUOTA_CLIENTS_MAX {
+            if buckets.len() >= QUOTA_CLIENTS_MAX / SHARDS {
                 buckets.clear();
             }
         }

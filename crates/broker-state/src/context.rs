@@ -23,7 +23,7 @@ use crate::audit::{AuditLog, Rejection};
 use crate::authorizer::{AclResource, Authorizer, Operation};
 use crate::client_quotas::{ClientQuotas, QuotaClient};
 use crate::dynamic_config::DynamicConfig;
-use crate::fetch_session::FetchSessionCache;
+use crate::fetch_session::FetchSessions;
 use crate::groups::TopologyDescriptions;
 use crate::groups::{GroupShards, LagMeter, PatternResolver};
 use crate::growth::GrowthBoard;
@@ -106,9 +106,21 @@ pub struct ClientComponents {
 pub struct MetadataView {
     pub version: i16,
     pub listener: Arc<str>,
-    pub topics: Vec<Arc<ottla_metadata::image::TopicImage>>,
+    pub controller: i32,
+    pub topics: Vec<ListedTopic>,
     /// Set if the response is only for this connection.
     pub connection: Option<u64>,
+}
+
+/// A topic in a Metadata response.
+#[derive(PartialEq)]
+pub enum ListedTopic {
+    Existing(Arc<ottla_metadata::image::TopicImage>),
+    Failed {
+        error: ottla_protocol::ErrorCode,
+        name: Option<String>,
+        id: ottla_protocol::TopicId,
+    },
 }
 
 /// The places in which the broker keeps logs, and what moves or recovers them.
@@ -126,7 +138,7 @@ pub struct StorageComponents {
 /// The state that fetches share.
 pub struct FetchComponents {
     /// Incremental fetch sessions. The lock is held for a single lookup.
-    pub sessions: Mutex<FetchSessionCache>,
+    pub sessions: FetchSessions,
     /// Fetches that are waiting for records.
     pub purgatory: Purgatory,
     pub lookups: crate::key_lookup::KeyLookups,

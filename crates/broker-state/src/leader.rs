@@ -17,6 +17,13 @@ pub fn find_leader(broker: &BrokerContext, topic: &TopicImage, number: i32) -> O
     find_beside(here.as_ref(), broker, topic, number)
 }
 
+/// Tells the election of a partition that has no leader that a client waits for it.
+pub fn hurry_election(broker: &BrokerContext, topic: &TopicImage, number: i32) {
+    if let Some(partition) = topic.partition(number) {
+        broker.peers.hurry_election(partition.group_id);
+    }
+}
+
 /// The leader, if clients can use it: a leader without contact to a majority serves neither reads nor writes.
 pub fn find_serving_leader(
     broker: &BrokerContext,
@@ -102,7 +109,10 @@ impl LeaderAddresses {
         number: i32,
         known_epoch: Option<LeaderEpoch>,
     ) -> Option<LeaderAddress> {
-        let leader = find_leader(&self.broker, topic, number)?;
+        let Some(leader) = find_leader(&self.broker, topic, number) else {
+            hurry_election(&self.broker, topic, number);
+            return None;
+        };
         if !is_newer(&leader, self.broker.node_id, known_epoch) {
             return None;
         }

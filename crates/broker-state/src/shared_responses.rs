@@ -16,7 +16,14 @@ const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Of the different responses that a round keeps.
 const KEPT_RESPONSES_MAX: usize = 16;
 
-type Round<K> = Arc<Mutex<Vec<(K, Bytes)>>>;
+type Round<K> = Arc<Mutex<Vec<(K, SharedResponse)>>>;
+
+#[derive(Clone)]
+pub struct SharedResponse {
+    pub body: Bytes,
+    /// The first error in it, or 0.
+    pub error_code: i16,
+}
 
 /// `K` has everything about a request that its response depends on.
 pub struct SharedResponses<K> {
@@ -40,8 +47,8 @@ impl<K: PartialEq + Send + 'static> SharedResponses<K> {
         &self,
         memory: &MemoryAccount,
         key: impl FnOnce() -> K + Send + 'static,
-        build: impl FnOnce(&K) -> Option<Vec<u8>> + Send + 'static,
-    ) -> Option<Bytes> {
+        build: impl FnOnce(&K) -> Option<(Vec<u8>, i16)> + Send + 'static,
+    ) -> Option<SharedResponse> {
         let round = Arc::clone(&self.open_round.lock());
         // The work keeps the turn even if its client disconnects.
         let turn = Arc::clone(&self.turn).lock_owned().await;
@@ -67,7 +74,10 @@ impl<K: PartialEq + Send + 'static> SharedResponses<K> {
         self.close(&round);
         let memory = memory.clone();
         let building = blocking(move || {
-            let (_turn, response) = (turn, memory.attach(build(&key)?));
+            let _turn = turn;
+            let (body, error_code) = build(&key)?;
+            let body = memory.attach(body);
+            let response = SharedResponse { body, error_code };
             let mut built = round.lock();
             if built.len() < KEPT_RESPONSES_MAX {
                 built.push((key, response.clone()));
@@ -100,7 +110,8 @@ mod tests {
         let builds = Arc::new(AtomicU8::new(0));
         let get = |key: u8| {
             let builds = Arc::clone(&builds);
-            let build = move |key: &u8| Some(vec![*key, builds.fetch_add(1, Ordering::Relaxed)]);
+            let build =
+                move |key: &u8| Some((vec![*key, builds.fetch_add(1, Ordering::Relaxed)], 0));
             shared.get(&memory, move || key, build)
         };
         // All four wait before the first has its turn.
@@ -108,12 +119,12 @@ mod tests {
         let (together, ()) =
             tokio::join!(biased; join_all([7, 8, 7, 8].map(get)), async { drop(turn) });
         assert_eq!(
-            Vec::from_iter(together.iter().flatten().map(|it| it[1])),
+            Vec::from_iter(together.iter().flatten().map(|it| it.body[1])),
             [0, 1, 0, 1]
         );
         assert_eq!(memory.used_bytes(), 4);
         let later = get(7).await;
-        assert_eq!(later.as_deref(), Some(&[7, 2][..]));
+        assert_eq!(later.as_ref().map(|it| &*it.body), Some(&[7, 2][..]));
         assert!(timeout(MEMORY_POLL_INTERVAL * 2, get(7)).await.is_err());
         drop((together, later));
         assert!(get(7).await.is_some());

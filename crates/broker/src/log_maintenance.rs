@@ -123,9 +123,18 @@ async fn retention(broker: Weak<BrokerContext>) {
             return;
         };
         let now_ms = broker.clock.now_ms();
-        let witnesses = broker.storage.witnesses.open_replicas();
-        let replicas = futures::stream::iter([broker.replicas_to_clean(), witnesses].concat());
-        replicas
+        let mut replicas = broker.replicas_to_clean();
+        let due = blocking(move || {
+            replicas.retain(|it| {
+                it.partition
+                    .log()
+                    .needs_retention(now_ms, it.partition.is_leader())
+            });
+            replicas
+        });
+        let mut replicas = due.await.unwrap_or_default();
+        replicas.extend(broker.storage.witnesses.open_replicas());
+        futures::stream::iter(replicas)
             .for_each_concurrent(RETENTION_CONCURRENCY_MAX, |replica| async move {
                 // A partition that cannot commit must not hold up the others. Its deletion stays proposed.
                 let _ = timeout(
@@ -184,10 +193,10 @@ async fn compact(cleaner: Cleaner, broker: Weak<BrokerContext>) {
         let open = broker
             .upgrade()
             .into_iter()
-            .flat_map(|it| it.replicas_to_clean());
+            .flat_map(|it| it.replicas_to_compact());
         open.map(|replica| replica.partition).collect()
     };
-    let Ok(runtime) = DedicatedRuntime::start_background("ottla-cleaner") else {
+    let Ok(runtime) = DedicatedRuntime::start_background("ottla-cleaner", 1) else {
         return cleaner.run(open).await;
     };
     // The set ends the task when this future is dropped.

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use ottla_platform::memory::request_share;
@@ -118,7 +117,8 @@ impl Config {
             inter_broker_listener: inter_broker.map(|it| it.name.clone()).unwrap_or_default(),
             listeners,
             network,
-            worker_threads: NonZeroUsize::new(size(settings.number("ottla.worker.threads"))),
+            worker_threads: setup.threads.workers,
+            lanes: setup.threads.lanes(),
             security,
             founding_user,
             initial,

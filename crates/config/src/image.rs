@@ -150,6 +150,7 @@ fn is_ottlas_own(setting: &RawSetting) -> bool {
         SettingSource::File { .. }
         | SettingSource::Image
         | SettingSource::MemoryLimit
+        | SettingSource::MachineSize
         | SettingSource::Default => false,
     }
 }
@@ -250,6 +251,7 @@ pub(super) fn keep_node_id(
             SettingSource::Flag { .. }
             | SettingSource::Image
             | SettingSource::MemoryLimit
+            | SettingSource::MachineSize
             | SettingSource::Default => false,
         };
         if let Some(kept) = existing

@@ -43,6 +43,7 @@ mod listener_setting_names;
 mod listener_settings;
 mod listeners;
 mod log_dirs;
+mod machine;
 mod memory;
 mod merge;
 mod metadata_log;

@@ -6,6 +6,7 @@ use super::bitnami::BitnamiSettings;
 use super::error::{ConfigError, InvalidValueReason};
 use super::existing_directory::ExistingDirectory;
 use super::jaas_file::JaasFile;
+use super::machine::{ThreadCounts, grow_budgets};
 use super::memory::{MemoryLimit, fit_budgets};
 use super::providers::ConfigProviders;
 use super::quorum::{KafkaQuorum, QuorumNode};
@@ -21,6 +22,7 @@ pub(super) struct NodeSetup {
     pub(super) existing: Option<ExistingDirectory>,
     pub(super) is_image: bool,
     pub(super) memory: MemoryLimit,
+    pub(super) threads: ThreadCounts,
     quorum: Option<KafkaQuorum>,
     unsupported: Vec<RawSetting>,
 }
@@ -31,7 +33,7 @@ impl NodeSetup {
         report: &mut ConfigReport,
     ) -> Result<(MergedSettings, NodeSetup), ConfigError> {
         let (environment, files) = (sources.environment.clone(), sources.files);
-        let is_image = image::is_image(&environment);
+        let (is_image, cores) = (image::is_image(&environment), sources.cores);
         let BitnamiSettings { mut given, users } =
             BitnamiSettings::read(&environment, files, report);
         given.extend(sources.gather(report));
@@ -56,7 +58,10 @@ impl NodeSetup {
         node::read_rack(&mut settings, files, report);
         log_dirs::check(&settings, report);
 
+        let threads = ThreadCounts::new(&settings, cores);
+        grow_budgets(&mut settings, threads, files);
         let setup = NodeSetup {
+            threads,
             memory: fit_budgets(&mut settings, files, report),
             data_dir,
             existing,

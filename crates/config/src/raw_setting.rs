@@ -23,6 +23,8 @@ pub enum SettingSource {
     Image,
     /// A default that was reduced to fit the memory limit.
     MemoryLimit,
+    /// A default that was raised for a large machine.
+    MachineSize,
     Default,
 }
 
@@ -53,7 +55,7 @@ impl SettingSource {
             SettingSource::Flag { .. } => 4,
             SettingSource::Environment { .. } => 3,
             SettingSource::File { .. } => 2,
-            SettingSource::Image | SettingSource::MemoryLimit => 1,
+            SettingSource::Image | SettingSource::MemoryLimit | SettingSource::MachineSize => 1,
             SettingSource::Default => 0,
         }
     }
@@ -67,6 +69,7 @@ impl fmt::Display for SettingSource {
             SettingSource::File { name, line } => write!(formatter, "file {name}:{line}"),
             SettingSource::Image => write!(formatter, "default of the image"),
             SettingSource::MemoryLimit => write!(formatter, "default for the memory limit"),
+            SettingSource::MachineSize => write!(formatter, "default for this machine"),
             SettingSource::Default => write!(formatter, "default"),
         }
     }

@@ -26,6 +26,8 @@ pub struct Sources {
     pub files: FileReader,
     /// The default advertised host of a listener on all addresses.
     pub host_name: String,
+    /// The number of CPU cores that the process may use; 0 if it is not known.
+    pub cores: usize,
 }
 
 /// The flags of `ottla serve` that are settings.

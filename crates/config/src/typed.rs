@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -62,8 +61,10 @@ pub struct Config {
     /// The name of the listener in `listeners` that is Kafka's inter-broker listener.
     pub inter_broker_listener: String,
     pub network: NetworkLimits,
-    /// `ottla.worker.threads`; `None` if the number of cores decides.
-    pub worker_threads: Option<NonZeroUsize>,
+    /// `ottla.worker.threads`, or what follows from the number of cores.
+    pub worker_threads: usize,
+    /// The number of writers of each log directory, of data connections to each broker, and the like.
+    pub lanes: usize,
     pub security: SecurityLimits,
     pub founding_user: Option<FoundingUserSettings>,
     pub initial: super::initial::InitialResources,

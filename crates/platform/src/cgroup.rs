@@ -14,6 +14,14 @@ pub fn memory_limit(process: &str, read: impl Fn(&Path) -> Option<String>) -> Op
     limits.filter(|it| *it < LIMIT_BYTES_MAX).min()
 }
 
+/// The memory of the machine, or this process's limit if that is lower.
+pub fn usable_memory(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let info = read(Path::new("/proc/meminfo"))?;
+    let total = info.strip_prefix("MemTotal:")?.split_whitespace().next()?;
+    let total_bytes = total.parse::<u64>().ok()?.saturating_mul(1024);
+    Some(total_bytes.min(memory_limit("self", read).unwrap_or(u64::MAX)))
+}
+
 /// The files that may limit a group. A container without a namespace for groups sees its own group at the root.
 fn limit_files(line: &str) -> Vec<PathBuf> {
     let (hierarchy, file, group) = match Vec::from_iter(line.splitn(3, ':'))[..] {

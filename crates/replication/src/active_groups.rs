@@ -18,6 +18,8 @@ pub(crate) struct ActiveGroups {
     woken: Mutex<BTreeSet<u64>>,
     /// Groups whose log has grown. They can wait for the next check, however often that happens.
     written: Mutex<BTreeSet<u64>>,
+    /// Groups for whose leader a client has asked in vain.
+    awaited: Mutex<BTreeSet<u64>>,
     early_pass: Notify,
 }
 
@@ -25,6 +27,14 @@ impl ActiveGroups {
     /// Has a group checked in the next pass.
     pub(crate) fn wake(&self, group: u64) {
         self.woken.lock().insert(group);
+    }
+
+    pub(crate) fn mark_awaited(&self, group: u64) {
+        self.awaited.lock().insert(group);
+    }
+
+    pub(crate) fn take_awaited(&self) -> BTreeSet<u64> {
+        std::mem::take(&mut self.awaited.lock())
     }
 
     /// Starts the next pass early.

@@ -136,17 +136,14 @@ impl Cleaner {
         let now_ms = self.clock.now_ms();
         let mut dirtiest: Option<(Partition, CompactionNeed)> = None;
         let mut most: f64 = 0.0;
-        for partition in partitions {
-            if !partition.log().is_cleaned()
-                || partition.is_half_restored()
-                || self.is_busy(&partition)
-            {
-                continue;
-            }
-            let of = partition.clone();
-            let stable_end = partition.compactable_end();
-            let looked = blocking(move || of.log().compaction_need(now_ms, stable_end)).await;
-            let need = match looked.and_then(|need| need) {
+        let is_candidate =
+            |it: &Partition| it.log().is_cleaned() && !it.is_half_restored() && !self.is_busy(it);
+        let candidates = Vec::from_iter(partitions.into_iter().filter(is_candidate));
+        let look =
+            move |it: Partition| (it.log().compaction_need(now_ms, it.compactable_end()), it);
+        let looked = blocking(move || Vec::from_iter(candidates.into_iter().map(look))).await;
+        for (need, partition) in looked.unwrap_or_default() {
+            let need = match need {
                 Ok(Some(need)) => need,
                 Ok(None) => continue,
                 Err(error) => {

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use ottla_platform::seed::HashMap;
+use ottla_platform::work::ReadMostly;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
-use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use crate::active_groups::ActiveGroups;
@@ -26,7 +26,7 @@ pub struct GroupLeader {
 pub struct GroupLeaders {
     active_groups: Arc<ActiveGroups>,
     /// Leaders that have resigned are kept, so that old announcements stay rejected.
-    known: RwLock<HashMap<u64, KnownLeader>>,
+    known: ReadMostly<HashMap<u64, KnownLeader>>,
     changes: watch::Sender<u64>,
 }
 

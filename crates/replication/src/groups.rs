@@ -1,6 +1,7 @@
 //! All Raft groups of a broker: opening, closing, deleting.
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use crate::committed_gaps::apply_through_gaps;
 use crate::corruption::CorruptLogs;
 use crate::direct::{AppendCounters, DirectContext};
 use crate::log_conflict::resolve_conflict;
-use crate::log_store::LogStore;
+use crate::log_store::{CountsStop, LogStore};
 use crate::lost_in_wal::compare_logs;
 use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
@@ -57,6 +58,7 @@ pub struct RaftGroups {
     renewals: Arc<RenewalLimit>,
     retrying: Arc<WaitingGroups>,
     counters: Arc<AppendCounters>,
+    stops: Arc<AtomicU64>,
 }
 
 impl RaftGroups {
@@ -77,6 +79,7 @@ impl RaftGroups {
             renewals: Arc::default(),
             retrying: Arc::default(),
             counters: Arc::default(),
+            stops: Arc::default(),
         }
     }
 
@@ -333,7 +336,10 @@ impl RaftGroups {
         let (me, delays) = (self.node_id, delays.unwrap_or_default());
         let state = ReplicaState::new(me, directory, log, clock, damaged, renewals, delays)?;
         let machine = PartitionStateMachine::new(state.clone())?;
-        let store = LogStore(state.clone());
+        let store = LogStore(
+            state.clone(),
+            Some(Arc::new(CountsStop(Arc::clone(&self.stops)))),
+        );
         let throttle = self.cluster.as_ref().map(|cluster| ReplicationThrottle {
             group: state.log.identity().group_id,
             me: NodeId(self.node_id.0),
@@ -438,6 +444,16 @@ impl RaftGroups {
     /// How many partitions wait for their turn to renew a leader lease.
     pub fn waiting_lease_renewals(&self) -> usize {
         self.renewals.waiting()
+    }
+
+    /// How many groups have stopped, whether they have failed or were closed.
+    pub fn stop_count(&self) -> u64 {
+        self.stops.load(Ordering::Acquire)
+    }
+
+    /// The time of the clock by which logs fall asleep.
+    pub fn now(&self) -> Duration {
+        self.clock.monotonic()
     }
 
     pub fn append_counters(&self) -> &Arc<AppendCounters> {

@@ -1,13 +1,15 @@
 //! The segment log as openraft's log storage.
 //!
 //! `append` and `save_vote` run on openraft's core task and only queue work for the directory's writer
-//! thread; blocking work runs on a blocking thread.
+//! thread; blocking work runs on a blocking thread. The futures that wait for it are boxed, because the tasks of every group
+//! would otherwise keep room for them.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::Stream;
 use openraft::OptionalSend;
@@ -36,7 +38,21 @@ const READ_FRAMES_MAX: usize = 300;
 
 /// The log of one group, for openraft. Clones refer to the same log.
 #[derive(Clone)]
-pub(crate) struct LogStore(pub(crate) Arc<ReplicaState>);
+pub(crate) struct LogStore(
+    pub(crate) Arc<ReplicaState>,
+    /// Only in the store that openraft's core owns, which drops it after it has published why it stops.
+    #[expect(dead_code, reason = "only its drop matters")]
+    pub(crate) Option<Arc<CountsStop>>,
+);
+
+/// Raises a counter when it is dropped.
+pub(crate) struct CountsStop(pub(crate) Arc<AtomicU64>);
+
+impl Drop for CountsStop {
+    fn drop(&mut self) {
+        self.0.fetch_add(1, Ordering::Release);
+    }
+}
 
 impl LogStore {
     /// Appends one entry, which may be a whole gap.
@@ -106,7 +122,7 @@ impl LogStore {
         match read {
             Err(error) if is_retriable(&error) => {
                 let again = move |log: &Log| log.entries(range.clone());
-                self.0.log_failures.retry_until_repaired(again).await
+                Box::pin(self.0.log_failures.retry_until_repaired(again)).await
             }
             entries => entries,
         }
@@ -152,7 +168,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn get_log_reader(&mut self) -> LogStore {
-        self.clone()
+        LogStore(Arc::clone(&self.0), None)
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
@@ -205,13 +221,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             Ok(())
         };
         let failures = &self.0.log_failures;
-        failures.retry_while_disk_full("truncated", cut).await
+        Box::pin(failures.retry_while_disk_full("truncated", cut)).await
     }
 
     async fn purge(&mut self, id: RaftLogId) -> io::Result<()> {
         let purge = move |log: &Log| log.purge_through(to_log_id(&id));
         let failures = &self.0.log_failures;
-        failures.retry_while_disk_full("purged", purge).await
+        Box::pin(failures.retry_while_disk_full("purged", purge)).await
     }
 }
 
@@ -280,7 +296,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             // This must not wait for a repair. openraft never cancels the read, and once its stream is closed,
             // the next purge and everything after it wait for the read. The client sends a heartbeat in place
             // of the placeholder, and openraft then reads again.
-            Some(Err(_)) | None => match self.0.log_failures.try_read(read).await {
+            Some(Err(_)) | None => match Box::pin(self.0.log_failures.try_read(read)).await {
                 Ok(Some(frames)) => frames,
                 Ok(None) => return Ok(vec![self.unreadable_entry(start)?]),
                 // openraft lets a former leader truncate its log before the reads for its followers have ended. It

@@ -106,7 +106,7 @@ impl StoreBuilder<TypeConfig, AnyStartLogStore, PartitionStateMachine> for Build
         .unwrap();
         let machine = PartitionStateMachine::new(shared.clone()).unwrap();
         let store = AnyStartLogStore {
-            store: LogStore(Arc::clone(&shared)),
+            store: LogStore(Arc::clone(&shared), None),
             hidden: None,
         };
         Ok(((), store, machine))

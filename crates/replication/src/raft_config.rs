@@ -1,6 +1,6 @@
 //! The settings of openraft, which are the same for all groups.
 
-use openraft::{Config, SnapshotPolicy};
+use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 
 use crate::limits::LEASE_MS;
 
@@ -20,6 +20,8 @@ pub(crate) fn raft_config() -> Config {
         // A follower that flushes asynchronously may lose entries that it has acknowledged when the
         // power fails. The leader has to continue from where the follower's log ends now.
         allow_log_reversion: Some(true),
+        // A leader hands over before it is removed (see `members.rs`), so no group needs a task that watches for that.
+        removed_leader_step_down: StepDownPolicy::Never,
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1,

@@ -62,21 +62,11 @@ impl PartitionStateMachine {
             applied: Arc::new(Mutex::new(applied)),
         })
     }
-}
 
-impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
-    type SnapshotData = SegmentSnapshot;
-    type SnapshotBuilder = SnapshotBuilder;
-
-    async fn applied_state(&mut self) -> io::Result<(Option<RaftLogId>, StoredMembership)> {
-        let applied = self.applied.lock();
-        Ok((applied.last.map(to_raft_log_id), applied.membership.clone()))
-    }
-
-    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
-    where
-        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
-    {
+    async fn apply_all(
+        &mut self,
+        mut entries: impl Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin,
+    ) -> io::Result<()> {
         let mut high_watermark = self.state.commits.high_watermark();
         let (mut last, mut opened_term) = (None, None);
         while let Some((entry, responder)) = entries.try_next().await? {
@@ -117,6 +107,24 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
         }
         Ok(())
     }
+}
+
+impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
+    type SnapshotData = SegmentSnapshot;
+    type SnapshotBuilder = SnapshotBuilder;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<RaftLogId>, StoredMembership)> {
+        let applied = self.applied.lock();
+        Ok((applied.last.map(to_raft_log_id), applied.membership.clone()))
+    }
+
+    fn apply<S>(&mut self, entries: S) -> impl Future<Output = io::Result<()>>
+    where
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
+    {
+        // The task of an idle group would otherwise keep room for it.
+        Box::pin(self.apply_all(entries))
+    }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         SnapshotBuilder {
@@ -140,8 +148,7 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
             }
         };
         let failures = &self.state.log_failures;
-        failures
-            .retry_while_disk_full("reset to catch up with the leader", reset)
+        Box::pin(failures.retry_while_disk_full("reset to catch up with the leader", reset))
             .await?;
         let mut applied = self.applied.lock();
         applied.last = boundary.last;

@@ -79,6 +79,7 @@ pub(crate) fn open_log_dir(disk: Arc<dyn Disk>, path: &Path) -> LogDir {
     let options = LogDirOptions {
         clock: manual_clock(),
         io_driver: IoDriver::Workers,
+        writers: 1,
         open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: RESERVE_BYTES,

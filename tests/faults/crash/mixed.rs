@@ -18,7 +18,6 @@ use crate::faults::crash::cluster::{BROKERS, create_topic, wait_until_in_sync};
 use crate::faults::crash::load::{AcknowledgementLog, ProducerLoad};
 use crate::faults::crash::run::{CrashPlan, PARTITIONS, TOPIC, read_all};
 
-const RELEASED_PROGRAM: &str = "OTTLA_RELEASED_BIN";
 /// The number of records that each partition acknowledges between two steps. It exceeds the number
 /// in flight, so some of them are sent after the first step.
 const RECORDS_PER_STEP: usize = 1_000;
@@ -26,13 +25,11 @@ const STEP_WITHIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the upgrade, and panics at the first violation.
-pub(crate) fn run(plan: &CrashPlan, rolls_back: bool) {
-    let released = std::env::var_os(RELEASED_PROGRAM);
-    let released = released.unwrap_or_else(|| panic!("{RELEASED_PROGRAM} is not set"));
+pub(crate) fn run(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {
     println!("rolling upgrade, OTTLA_CRASH_SEED={}", plan.seed);
     tokio::runtime::Runtime::new()
         .expect("a runtime can be started")
-        .block_on(upgrade(plan, released.into(), rolls_back));
+        .block_on(upgrade(plan, released, rolls_back));
 }
 
 async fn upgrade(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {

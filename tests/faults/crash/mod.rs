@@ -14,11 +14,13 @@ mod cluster;
 mod growth;
 mod load;
 mod mixed;
+mod racks;
 mod readers;
 mod run;
 mod value;
 mod wal;
 
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use cluster::StopMethod;
@@ -47,6 +49,11 @@ pub(crate) fn suite() -> Suite {
         &[],
         "a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records",
         a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records,
+    );
+    suite.with_outcome(
+        &[],
+        "fifteen_brokers_lose_nothing_in_an_upgrade_the_loss_of_a_rack_and_a_decommission",
+        fifteen_brokers_lose_nothing_in_an_upgrade_the_loss_of_a_rack_and_a_decommission,
     );
     value::add(&mut suite);
     wal::add(&mut suite);
@@ -96,13 +103,23 @@ fn a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records() ->
     upgrade_from_release(true)
 }
 
+fn fifteen_brokers_lose_nothing_in_an_upgrade_the_loss_of_a_rack_and_a_decommission() -> Outcome {
+    let mut plan = plan(BrokerSettings::default());
+    plan.rate = plan.rate.or(std::num::NonZeroU32::new(200));
+    with_release(|released| racks::run(&plan, released))
+}
+
 fn upgrade_from_release(rolls_back: bool) -> Outcome {
-    if std::env::var_os("OTTLA_RELEASED_BIN").is_none() {
+    with_release(|released| mixed::run(&plan(BrokerSettings::default()), released, rolls_back))
+}
+
+fn with_release(run: impl FnOnce(PathBuf)) -> Outcome {
+    let Some(released) = std::env::var_os("OTTLA_RELEASED_BIN") else {
         return Ok(Completion::ignored_with(
             "needs the program of a release in OTTLA_RELEASED_BIN",
         ));
-    }
-    mixed::run(&plan(BrokerSettings::default()), rolls_back);
+    };
+    run(released.into());
     Ok(Completion::Completed)
 }
 

@@ -1,17 +1,19 @@
 //! What grows with the size of a cluster, or with the number of its clients.
 
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::thread;
 
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{InitProducerIdRequest, StrBytes};
-use ottla_tests::BrokerKind;
+use ottla_protocol::{ErrorCode, NodeId};
 use ottla_tests::metrics_page::metric;
 use ottla_tests::wait::until;
+use ottla_tests::{BrokerKind, ClusterProcesses};
 
 use super::kafka::call;
 use crate::product::common::authorized_broker::AuthorizedBroker;
-use crate::product::common::link_site::{settings, start};
+use crate::product::common::link_site::{Site, settings, start};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{SETTLED_WITHIN, json_lines};
 
@@ -67,4 +69,61 @@ pub(super) fn transactions_work_at_the_limits_on_partitions_and_transactional_id
     });
     let shortages = r#"ottla_memory_shortages_total{part="transactions"}"#;
     assert!(metric(&broker, shortages).unwrap() > 0.0);
+}
+
+pub(super) fn long_lists_of_partitions_count_toward_the_request_quota() {
+    let (broker, site) = start(settings());
+    site.run("topic create large -p 1001");
+    site.run("quota set --client-id lister --request-percentage 0.01");
+    let mut socket = TcpStream::connect(broker.address()).unwrap();
+    // Metadata of version 4 for the topic.
+    let request = b"\0\x03\0\x04\0\0\0\x01\0\x06lister\0\0\0\x01\0\x05large\0";
+    until("the client is throttled", SETTLED_WITHIN, || {
+        send(&mut socket, request);
+        assert!(receive(&mut socket).len() > 1001 * 20);
+        let throttled = r#"ottla_throttled_requests_total{quota="request_percentage"}"#;
+        metric(&broker, throttled).filter(|it| *it > 0.0)
+    });
+}
+
+/// That is twice as many as the controller queues, and as a connection between brokers handles at once.
+pub(super) fn two_thousand_changes_of_metadata_at_once_all_succeed() {
+    let mut cluster = ClusterProcesses::start(2, settings()).unwrap();
+    let access = RecordAccess::at(&cluster.bootstrap());
+    let quorum = access
+        .runtime
+        .block_on(access.client.admin().describe_quorum());
+    let other = &cluster.brokers()[usize::from(quorum.unwrap().leader == NodeId(1))];
+    Site(other.bootstrap()).run("topic create t");
+    // IncrementalAlterConfigs of version 0, which sets a config of the topic.
+    let request =
+        b"\0\x2c\0\0\0\0\0\x01\0\0\0\0\0\x01\x02\0\x01t\0\0\0\x01\0\x0cretention.ms\0\0\x07";
+    let connect = |_| {
+        let mut socket = TcpStream::connect(other.address()).unwrap();
+        // ApiVersions, so that the listener's backlog does not overflow.
+        send(&mut socket, b"\0\x12\0\0\0\0\0\x01\0\0");
+        receive(&mut socket);
+        socket
+    };
+    ottla_platform::process::raise_open_files();
+    let mut sockets = Vec::from_iter((0..2_048).map(connect));
+    for (socket, value) in sockets.iter_mut().zip(1_000_000..) {
+        send(socket, &[request, format!("{value}\0").as_bytes()].concat());
+    }
+    for socket in &mut sockets {
+        assert_eq!(receive(socket)[12..14], [0, 0], "the error code");
+    }
+}
+
+fn send(socket: &mut TcpStream, request: &[u8]) {
+    let length = u32::try_from(request.len()).unwrap().to_be_bytes();
+    socket.write_all(&[&length, request].concat()).unwrap();
+}
+
+fn receive(socket: &mut TcpStream) -> Vec<u8> {
+    let mut length = [0; 4];
+    socket.read_exact(&mut length).unwrap();
+    let mut response = vec![0; u32::from_be_bytes(length) as usize];
+    socket.read_exact(&mut response).unwrap();
+    response
 }

@@ -14,7 +14,9 @@ use ottla_tests::{Suite, Tool, standalone_cases};
 use crate::product::common::job_broker::JobBroker;
 use large_cluster::{
     clients_that_list_a_large_cluster_together_see_only_their_own_topics,
+    long_lists_of_partitions_count_toward_the_request_quota,
     transactions_work_at_the_limits_on_partitions_and_transactional_ids,
+    two_thousand_changes_of_metadata_at_once_all_succeed,
 };
 
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
@@ -74,6 +76,8 @@ pub(crate) fn suite() -> Suite {
         many_configs_are_described_in_little_memory,
         clients_that_list_a_large_cluster_together_see_only_their_own_topics,
         transactions_work_at_the_limits_on_partitions_and_transactional_ids,
+        long_lists_of_partitions_count_toward_the_request_quota,
+        two_thousand_changes_of_metadata_at_once_all_succeed,
     );
     suite
 }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::offset_times::OffsetTimes;
 use crate::metadata_runner::{ControllerRequest, ask_peer};
-use crate::partitions::{PartitionId, ReplicaManager};
+use crate::partitions::{PartitionId, ReplicaManager, UsageCursor};
 
 const PROBES_PER_REQUEST_MAX: usize = 2_000;
 const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -51,26 +51,39 @@ pub(crate) struct LogProber {
     /// Knows the leaders, and which replicas are in sync.
     pub(super) peers: Arc<Cluster>,
     pub(super) clock: Arc<dyn Clock>,
-    /// It has an entry for each replica on this broker that was in sync at the last sample.
-    pub(super) times: Arc<Mutex<BTreeMap<PartitionId, OffsetTimes>>>,
+    pub(super) times: Arc<Mutex<SampledTimes>>,
+}
+
+#[derive(Default)]
+pub(super) struct SampledTimes {
+    /// It has an entry for each replica on this broker that was in sync when it was last visited.
+    replicas: BTreeMap<PartitionId, OffsetTimes>,
+    /// The time of the last sample, which has skipped the replicas that had not changed.
+    sampled_ms: i64,
+    cursor: UsageCursor,
 }
 
 impl LogProber {
     /// Notes the high watermarks of the replicas on this broker. One that is catching up gets its records late.
     pub(super) fn sample_times(&self, now_ms: i64) {
-        let replicas = self.partitions.open_replicas_by_id();
-        let mut times = self.times.lock();
-        let mut before = std::mem::take(&mut *times);
-        for (id, replica) in replicas {
+        let times = &mut *self.times.lock();
+        let used = self.partitions.used_replicas(&mut times.cursor);
+        let previous_ms = std::mem::replace(&mut times.sampled_ms, now_ms);
+        let mut before = BTreeMap::new();
+        if used.are_all {
+            before = std::mem::take(&mut times.replicas);
+        }
+        for (id, replica) in used.replicas {
+            let known = before.remove(&id).or_else(|| times.replicas.remove(&id));
             let leader = self
                 .peers
                 .leader(replica.partition.log().identity().group_id);
             if leader.is_none_or(|it| it.in_sync.contains(&self.peers.me())) {
                 let end = replica.partition.watermarks().high_watermark;
-                let known = before.remove(&id);
+                let known = known.map(|it| it.unchanged_at(previous_ms));
                 let mut known = known.unwrap_or_else(|| OffsetTimes::new(end, now_ms));
                 known.sample(end, now_ms);
-                times.insert(id, known);
+                times.replicas.insert(id, known);
             }
         }
     }
@@ -141,10 +154,11 @@ impl LogProber {
             let (log, config) = (replica.partition, replica.settings.log_config());
             let watermarks = log.watermarks();
             let written_ms = probe.unread.and_then(|unread| {
-                let known = times
-                    .lock()
-                    .get(&(probe.topic_id, probe.partition))
-                    .cloned();
+                let known = {
+                    let all = times.lock();
+                    let known = all.replicas.get(&(probe.topic_id, probe.partition));
+                    known.map(|it| it.clone().unchanged_at(all.sampled_ms))
+                };
                 let times =
                     known.unwrap_or_else(|| OffsetTimes::new(watermarks.high_watermark, now_ms));
                 written_at(&log, unread, &times, now_ms)

@@ -36,6 +36,11 @@ impl OffsetTimes {
         self.spans.last().map_or(self.first.0, |it| it.end)
     }
 
+    /// The high watermark was still the same at this time.
+    pub(super) fn unchanged_at(self, sampled_ms: i64) -> OffsetTimes {
+        OffsetTimes { sampled_ms, ..self }
+    }
+
     pub(super) fn sample(&mut self, high_watermark: Offset, now_ms: i64) {
         if high_watermark < self.end() || now_ms < self.sampled_ms {
             *self = OffsetTimes::new(high_watermark, now_ms);

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 
 use crate::context::BrokerContext;
 use crate::partitions::OpenReplica;
+use crate::topic_settings::TopicSettings;
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum HoldKind {
@@ -164,7 +165,16 @@ impl HoldBoard {
 impl BrokerContext {
     /// The open replicas, with their holds up to date. Whatever applies retention or compaction gets its replicas here.
     pub fn replicas_to_clean(&self) -> Vec<OpenReplica> {
-        let replicas = self.partitions.open_replicas();
+        self.with_holds(self.partitions.open_replicas())
+    }
+
+    /// The same for the log cleaner.
+    pub fn replicas_to_compact(&self) -> Vec<OpenReplica> {
+        let is_cleaned = |it: &TopicSettings| it.log_config().compact || it.log_config().is_waiting;
+        self.with_holds(self.partitions.open_replicas_with(is_cleaned))
+    }
+
+    fn with_holds(&self, replicas: Vec<OpenReplica>) -> Vec<OpenReplica> {
         let mut by_topic = BTreeMap::<TopicId, Vec<(HoldPositions, Hold)>>::new();
         let mut holds = Hold::all_in(&self.metadata_cache.current());
         holds.retain(|it| it.kind != HoldKind::Delayed);

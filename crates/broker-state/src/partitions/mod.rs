@@ -26,5 +26,6 @@ pub use log_mover::{LogMove, LogMover};
 pub use plan_task::PlanSender;
 pub use replica_manager::replica_keys;
 pub use replica_manager::{
-    OpenReplica, PartitionId, ReplicaManager, ReplicaUnavailable, ResolveSettings,
+    OpenReplica, PartitionId, ReplicaManager, ReplicaUnavailable, ResolveSettings, UsageCursor,
+    UsedReplicas,
 };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_metadata::config::backup_source;
@@ -10,13 +11,13 @@ use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::{Configs, TopicImage};
 use ottla_metadata::reconcile::{self, ReconcileAction, ReplicaId};
 use ottla_platform::seed::HashMap;
-use ottla_platform::work::blocking;
+use ottla_platform::work::{ReadMostly, blocking};
 use ottla_protocol::{NodeId, Offset, TopicId};
 use ottla_replication::{
     AssignmentValidity, OpenPartitionError, Partition, PartitionSpec, RaftGroups, ReplicaKey,
     ReplicaStart,
 };
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
@@ -44,6 +45,16 @@ impl OpenReplica {
     fn has_failed_directory(&self) -> bool {
         self.partition.log().directory().has_failed()
     }
+}
+
+/// Lets periodic work visit only the replicas that have been used since its last round.
+#[derive(Default)]
+pub struct UsageCursor(Option<(u64, Duration)>);
+
+pub struct UsedReplicas {
+    pub replicas: Vec<(PartitionId, OpenReplica)>,
+    /// The table of replicas has changed, so these are all that are open.
+    pub are_all: bool,
 }
 
 /// Why there is no usable replica.
@@ -102,9 +113,11 @@ pub struct ReplicaManager {
     /// `None` for witnesses.
     foundations: Option<Foundations>,
     /// Held for a lookup or a change, never while a log is opened.
-    hosted: RwLock<HashMap<PartitionId, AssignedReplica>>,
+    hosted: ReadMostly<HashMap<PartitionId, AssignedReplica>>,
     /// Counts the changes of the table.
     changes: watch::Sender<u64>,
+    /// The counts of changes and of stopped groups when no replica needed opening.
+    sound_at: Mutex<Option<(u64, u64)>>,
     opening: Semaphore,
     /// The replicas whose retention was lowered, until the retention task takes them.
     shortened: Mutex<BTreeSet<PartitionId>>,
@@ -122,7 +135,8 @@ impl ReplicaManager {
             groups,
             resolve,
             foundations,
-            hosted: RwLock::default(),
+            hosted: ReadMostly::default(),
+            sound_at: Mutex::default(),
             changes: watch::Sender::default(),
             opening: Semaphore::new(OPENING_AT_ONCE_MAX),
             shortened: Mutex::default(),
@@ -167,6 +181,42 @@ impl ReplicaManager {
             .collect()
     }
 
+    /// The open replicas whose topics have certain settings.
+    pub fn open_replicas_with(
+        &self,
+        is_wanted: impl Fn(&TopicSettings) -> bool,
+    ) -> Vec<OpenReplica> {
+        let hosted = self.hosted.read();
+        let wanted = hosted
+            .values()
+            .filter(|it| matches!(&it.state, HostedState::Open(it) if is_wanted(&it.settings)));
+        wanted.filter_map(AssignedReplica::open).cloned().collect()
+    }
+
+    /// The replicas that may have changed or been read since the last call with this cursor.
+    pub fn used_replicas(&self, cursor: &mut UsageCursor) -> UsedReplicas {
+        let changes = *self.changes.borrow();
+        let last = cursor.0.replace((changes, self.groups.now()));
+        let Some((_, time)) = last.filter(|it| it.0 == changes) else {
+            let replicas = self.open_replicas_by_id();
+            return UsedReplicas {
+                replicas,
+                are_all: true,
+            };
+        };
+        let logs = self
+            .groups
+            .dirs()
+            .iter()
+            .flat_map(|it| it.logs_used_since(time));
+        let ids = logs.map(|it| (TopicId(it.topic_id), it.partition));
+        let replicas = ids.filter_map(|id| Some((id, self.find_hosted(id.0, id.1).ok()?)));
+        UsedReplicas {
+            replicas: replicas.collect(),
+            are_all: false,
+        }
+    }
+
     /// The open replicas of a topic.
     pub fn open_partitions_of(
         &self,
@@ -205,8 +255,12 @@ impl ReplicaManager {
     /// The groups of the replicas that are offline.
     pub fn offline_groups(&self) -> BTreeSet<u64> {
         let hosted = self.hosted.read();
-        let is_offline =
-            |it: &&AssignedReplica| it.open().is_none() && !matches!(it.state, HostedState::Moving);
+        let has_failure = self.groups.dirs().iter().any(|it| it.has_failed());
+        let is_offline = |it: &&AssignedReplica| match &it.state {
+            HostedState::Open(replica) => has_failure && replica.has_failed_directory(),
+            HostedState::Offline | HostedState::AwaitingSpace => true,
+            HostedState::Moving => false,
+        };
         let offline = hosted.values().filter(is_offline);
         offline.map(|it| it.described.group_id).collect()
     }
@@ -281,7 +335,7 @@ impl ReplicaManager {
     async fn close_one(&self, (topic_id, partition): PartitionId, replica: Partition) {
         let _permit = self.opening_permit().await;
         let is_expected = replica.log().directory().has_failed();
-        if let Err(error) = self.groups.close(replica).await
+        if let Err(error) = Box::pin(self.groups.close(replica)).await
             && !is_expected
         {
             tracing::error!(target: LOGGER, topic = %topic_id, partition, %error,
@@ -312,8 +366,9 @@ impl ReplicaManager {
         }
         let _permit = self.opening_permit().await;
         match change {
-            ReconcileAction::Open(replica) => self.open_one(replica).await,
-            ReconcileAction::Delete(id) => self.delete_one(id).await,
+            // Boxed, because thousands of these changes can wait for a permit.
+            ReconcileAction::Open(replica) => Box::pin(self.open_one(replica)).await,
+            ReconcileAction::Delete(id) => Box::pin(self.delete_one(id)).await,
             ReconcileAction::Offline(replica) => {
                 let (topic, partition) = (&replica.id.topic, replica.id.partition);
                 let directory = replica.directory;
@@ -437,10 +492,15 @@ impl ReplicaManager {
         if self.groups.dirs().first().has_failed() {
             return Vec::new();
         }
+        let counts = Some((*self.changes.borrow(), self.groups.stop_count()));
+        if *self.sound_at.lock() == counts {
+            return Vec::new();
+        }
         let hosted = self.hosted.read();
         let to_reopen = hosted.iter().filter(|(_, hosted)| hosted.needs_opening());
         let mut to_reopen: Vec<PartitionId> = to_reopen.map(|(id, _)| *id).collect();
         to_reopen.sort_unstable_by_key(|id| (after.is_some_and(|after| *id <= after), *id));
+        *self.sound_at.lock() = counts.filter(|_| to_reopen.is_empty());
         to_reopen
     }
 

@@ -39,6 +39,7 @@ fn partitions(disk: &SimDisk) -> ReplicaManager {
     let options = LogDirOptions {
         clock: clock.clone(),
         io_driver: IoDriver::Workers,
+        writers: 1,
         open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: 0,

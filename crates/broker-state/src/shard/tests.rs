@@ -80,6 +80,7 @@ pub(crate) fn log_dir(node: i32) -> LogDir {
     let options = LogDirOptions {
         clock: Arc::new(SystemClock::default()),
         io_driver: IoDriver::Workers,
+        writers: 1,
         open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: 0,
@@ -109,6 +110,7 @@ impl ShardNode {
     async fn start(id: i32, listener: Listener, peers: &BTreeMap<i32, u16>) -> ShardNode {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let cluster = Cluster::start(ClusterOptions {
+            lanes: 1,
             me: BrokerIdentity {
                 starts: 1,
                 cluster_id: "test".into(),

@@ -195,3 +195,36 @@ impl ShareSession {
         held.into_values().collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::TopicId;
+
+    use super::*;
+
+    #[test]
+    fn sessions_beyond_the_limit_on_partitions_are_rejected_until_others_end() {
+        let mut sessions = ShareSessions::default();
+        let keys = ["a", "b", "c", "d"].map(|it| ShareSessionKey {
+            group_id: "g".into(),
+            member_id: it.into(),
+        });
+        let open = |sessions: &mut ShareSessions, key| {
+            let partitions = (0..).take(SHARE_SESSION_PARTITIONS_MAX / 2);
+            let update = SessionUpdate {
+                key,
+                epoch: OPENING_EPOCH,
+                connection_id: 1,
+                client_id: "",
+                added: partitions.map(|it| (TopicId::ZERO, it)).collect(),
+                forgotten: Vec::new(),
+            };
+            sessions.update(update, usize::MAX).err()
+        };
+        let full = Some(ErrorCode::ShareSessionLimitReached);
+        let errors = keys.each_ref().map(|it| open(&mut sessions, it));
+        assert_eq!(errors, [None, None, full, full]);
+        sessions.remove(&keys[0]);
+        assert_eq!(open(&mut sessions, &keys[3]), None);
+    }
+}

@@ -62,9 +62,13 @@ pub enum ByTime {
 
 impl TieredStorage {
     /// Without a `store`, opens that of the settings.
-    pub fn open(settings: TieringSettings, store: Option<Store>) -> io::Result<Arc<TieredStorage>> {
+    pub fn open(
+        settings: TieringSettings,
+        store: Option<Store>,
+        threads: usize,
+    ) -> io::Result<Arc<TieredStorage>> {
         let store = store.map_or_else(|| Store::open(&settings.url), Ok)?;
-        let runtime = DedicatedRuntime::start_background("ottla-tiering")?;
+        let runtime = DedicatedRuntime::start_background("ottla-tiering", threads)?;
         let reader = RemoteReader::new(
             store.clone(),
             runtime.handle(),

@@ -65,6 +65,8 @@ struct VerificationTable {
     known: HashMap<ProducerKey, ProducerEntry>,
     /// Partitions for the next request of the task that verifies this producer.
     to_verify: HashMap<ProducerAndEpoch, Vec<ProducerKey>>,
+    /// The number of entries that the last eviction has kept.
+    kept: usize,
 }
 
 /// State of one producer in one partition.
@@ -217,11 +219,17 @@ impl VerificationTable {
         self.known.insert(key, known);
     }
 
-    /// Discards state when there is too much of it: those partitions are verified again.
+    /// Discards state when there is too much of it: those partitions are verified again. Rejected sequences keep batches in
+    /// order, so they stay unless they fill half of the table.
     fn evict_if_full(&mut self) {
-        if self.known.len() >= VERIFIED_PRODUCERS_MAX {
-            self.known
-                .retain(|_, known| matches!(known.stage, Verification::Pending { .. }));
+        if self.known.len() >= VERIFIED_PRODUCERS_MAX.max(2 * self.kept) {
+            let rejections = self.known.values().filter(|it| it.rejected.is_some());
+            let keeps_rejections = rejections.count() <= VERIFIED_PRODUCERS_MAX / 2;
+            self.known.retain(|_, known| {
+                matches!(known.stage, Verification::Pending { .. })
+                    || keeps_rejections && known.rejected.is_some()
+            });
+            self.kept = self.known.len();
         }
     }
 

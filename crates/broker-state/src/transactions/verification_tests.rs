@@ -179,3 +179,44 @@ fn an_invalid_batch_does_not_block_other_producers() {
     writes.table.lock().answer(KEY, PRODUCER, Ok(Offset(1)));
     assert_eq!(*results.lock(), [(5, Ok(()))]);
 }
+
+fn write_of(producer_id: i64, sequence: i32) -> TransactionalWrite {
+    TransactionalWrite {
+        partition: KEY.0,
+        topic: "t".into(),
+        leader_epoch: LeaderEpoch(1),
+        transactional_id: String::new(),
+        producer_id,
+        producer_epoch: PRODUCER.1,
+        sequence,
+        adds_partition: true,
+    }
+}
+
+#[test]
+fn twice_as_many_producers_and_batches_as_the_limits_keep_their_order() {
+    let (mut table, results) = (
+        VerificationTable::default(),
+        Arc::new(Mutex::new(Vec::new())),
+    );
+    table.reject(write_of(7, 0));
+    for id in (100..).take(2 * VERIFIED_PRODUCERS_MAX) {
+        table.admit(write_of(id, 0), Box::new(Result::unwrap));
+        table.answer((KEY.0, id), (id, PRODUCER.1), Ok(Offset(1)));
+        assert!(table.known.len() <= VERIFIED_PRODUCERS_MAX);
+    }
+    for sequence in (1..).take(2 * UNVERIFIED_BATCHES_MAX) {
+        let results = Arc::clone(&results);
+        table.admit(
+            write_of(7, sequence),
+            Box::new(move |it| results.lock().push(it)),
+        );
+    }
+    table.answer(KEY, PRODUCER, Ok(Offset(1)));
+    let rejected = results.lock().iter().filter(|it| it.is_err()).count();
+    assert_eq!(
+        rejected,
+        2 * UNVERIFIED_BATCHES_MAX,
+        "none may overtake sequence 0"
+    );
+}

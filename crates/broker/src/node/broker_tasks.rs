@@ -10,7 +10,7 @@ use ottla_broker_state::context::{
     BrokerContext, ClientComponents, FetchComponents, GroupComponents, SecurityComponents,
     ShareComponents, Statuses, StorageComponents, TransactionComponents,
 };
-use ottla_broker_state::fetch_session::FetchSessionCache;
+use ottla_broker_state::fetch_session::FetchSessions;
 use ottla_broker_state::groups::LagMeter;
 use ottla_broker_state::growth::watch_cuts;
 use ottla_broker_state::metadata_runner::GrowthController;
@@ -159,7 +159,7 @@ fn broker_context(
             recovery: cluster.recovery,
         },
         fetches: FetchComponents {
-            sessions: Mutex::new(FetchSessionCache::new(startup.config.fetch.sessions_max)),
+            sessions: FetchSessions::new(startup.config.fetch.sessions_max, startup.config.lanes),
             purgatory: Purgatory::default(),
             lookups: ottla_broker_state::key_lookup::KeyLookups::default(),
             readers: ottla_protocol::records::RecordReaders::new(

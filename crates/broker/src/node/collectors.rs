@@ -5,11 +5,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
+use ottla_broker_state::fetch_session::FetchSessionCache;
 use ottla_broker_state::leader::find_leader;
 use ottla_broker_state::loggers::LogWriterStats;
 use ottla_broker_state::metadata_runner::METADATA_GROUP_ID;
 use ottla_network::metrics::{HistogramSnapshot, MetricsPage, write_kafka_names};
 use ottla_network::server::SocketServer;
+use ottla_protocol::Offset;
 use ottla_replication::CleanerStats;
 use ottla_storage::{DiskCondition, LogDir, LogDirSet, LogDirStats, VolumeSpace};
 use parking_lot::Mutex;
@@ -29,17 +31,22 @@ pub(super) fn register(
     let directories = broker.storage.directories.clone();
     let has_kafka_names = broker.config.observability.has_kafka_names;
     let topics = Mutex::new(TopicMetrics::default());
+    let in_sync = Mutex::new(InSyncCounts::default());
     broker.metrics.register_collector(move |page| {
         if let (Some(broker), Some(network)) = (weak_broker.upgrade(), weak_network.upgrade()) {
+            in_sync.lock().write(&broker, page);
+            topics.lock().write(&broker, page);
+            collect_groups(&broker, page);
+            // The charts have none of the rest, much of which visits every partition.
+            if !page.includes("ottla_online_replicas") {
+                return collect_log_directories(&directories, page);
+            }
             collect_broker(&broker, page);
-            collect_in_sync(&broker, page);
             collect_controller(&broker, page);
             broker.write_metadata_log_metrics(page);
-            topics.lock().write(&broker, page);
             partition_traffic::write_metrics(&broker, page);
             let clients_max = broker.config.observability.listed_clients_max;
             broker.metrics.clients.write(page, clients_max);
-            collect_groups(&broker, page);
             broker.write_growth_metrics(page);
             broker.clients.telemetry.write_metrics(page);
             broker.write_tiering_metrics(page);
@@ -147,46 +154,72 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
         delays.own_stall.as_secs_f64(),
     );
     page.sample("ottla_peer_timeout_seconds", delays.timeout.as_secs_f64());
-    let (sessions, partitions, evictions) = {
-        let cache = broker.fetches.sessions.lock();
-        (cache.sessions(), cache.partitions(), cache.evictions())
-    };
-    page.sample("ottla_fetch_sessions", sessions as u64);
-    page.sample("ottla_fetch_session_partitions", partitions as u64);
-    page.sample("ottla_fetch_session_evictions_total", evictions);
+    let caches = &broker.fetches.sessions;
+    page.sample(
+        "ottla_fetch_sessions",
+        caches.sum(FetchSessionCache::sessions),
+    );
+    page.sample(
+        "ottla_fetch_session_partitions",
+        caches.sum(FetchSessionCache::partitions),
+    );
+    page.sample(
+        "ottla_fetch_session_evictions_total",
+        caches.sum(FetchSessionCache::evictions),
+    );
     page.sample(
         "ottla_paused_readers_bytes",
         broker.fetches.readers.paused_bytes(),
     );
-    let bytes: u64 = broker
-        .partitions
-        .open_replicas()
-        .iter()
-        .map(|replica| replica.partition.log().size_bytes())
-        .sum();
-    page.sample("ottla_log_bytes", bytes);
 }
 
-/// Counts the partitions that this broker leads without all replicas, or without enough of them.
-fn collect_in_sync(broker: &BrokerContext, page: &mut MetricsPage) {
-    let image = broker.metadata_cache.current();
-    let (mut under_replicated, mut under_min_isr, mut reassigning) = (0, 0, 0);
-    for ((topic_id, number), replica) in broker.partitions.open_replicas_by_id() {
-        let topic = image.topic_by_id(topic_id);
-        let Some(topic) = topic.filter(|_| replica.partition.is_leader()) else {
-            continue;
-        };
-        let assigned = topic.partition(number);
-        let replicas = assigned.map_or(0, |it| it.target_members().count());
-        let leader = find_leader(broker, topic, number);
-        let in_sync = leader.map_or(0, |leader| leader.in_sync.len());
-        reassigning += u64::from(assigned.is_some_and(|it| it.is_being_reassigned()));
-        under_replicated += u64::from(in_sync < replicas);
-        under_min_isr += u64::from(in_sync < replica.settings.min_insync_replicas(replicas));
+/// The partitions that this broker leads without all replicas, without enough of them, or while they are reassigned.
+#[derive(Default)]
+struct InSyncCounts {
+    /// The versions of the metadata, of the leaders and of the table of replicas for which the counts hold.
+    versions: Option<(Offset, u64, u64)>,
+    under_replicated: u64,
+    under_min_isr: u64,
+    reassigning: u64,
+}
+
+impl InSyncCounts {
+    fn write(&mut self, broker: &BrokerContext, page: &mut MetricsPage) {
+        let versions = Some((
+            broker.metadata_cache.end_offset(),
+            *broker.peers.leaders().watch().borrow(),
+            *broker.partitions.changes().borrow(),
+        ));
+        // A topic's new settings reach its replicas a moment after the metadata, so only the charts use old counts.
+        if self.versions != versions || page.includes("ottla_under_min_isr_partitions") {
+            *self = InSyncCounts {
+                versions,
+                ..InSyncCounts::default()
+            };
+            self.count(broker);
+        }
+        page.sample("ottla_under_replicated_partitions", self.under_replicated);
+        page.sample("ottla_under_min_isr_partitions", self.under_min_isr);
+        page.sample("ottla_reassigning_partitions", self.reassigning);
     }
-    page.sample("ottla_under_replicated_partitions", under_replicated);
-    page.sample("ottla_under_min_isr_partitions", under_min_isr);
-    page.sample("ottla_reassigning_partitions", reassigning);
+
+    fn count(&mut self, broker: &BrokerContext) {
+        let image = broker.metadata_cache.current();
+        for ((topic_id, number), replica) in broker.partitions.open_replicas_by_id() {
+            let topic = image.topic_by_id(topic_id);
+            let Some(topic) = topic.filter(|_| replica.partition.is_leader()) else {
+                continue;
+            };
+            let assigned = topic.partition(number);
+            let replicas = assigned.map_or(0, |it| it.target_members().count());
+            let leader = find_leader(broker, topic, number);
+            let in_sync = leader.map_or(0, |leader| leader.in_sync.len());
+            self.reassigning += u64::from(assigned.is_some_and(|it| it.is_being_reassigned()));
+            self.under_replicated += u64::from(in_sync < replicas);
+            self.under_min_isr +=
+                u64::from(in_sync < replica.settings.min_insync_replicas(replicas));
+        }
+    }
 }
 
 fn collect_controller(broker: &BrokerContext, page: &mut MetricsPage) {

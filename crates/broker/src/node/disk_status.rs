@@ -16,6 +16,8 @@ use super::subsystems::Subsystems;
 
 /// Changes of the replicas within this time are handled together.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
+/// Each report visits all replicas, so the time is multiplied for every so many.
+const REPLICAS_PER_INTERVAL: usize = 5_000;
 
 pub(super) fn start(health: &Health, cluster: &ClusterComponents, subsystems: &mut Subsystems) {
     let peers = Arc::downgrade(&cluster.peers);
@@ -47,7 +49,8 @@ async fn report_offline_replicas(partitions: Arc<ReplicaManager>, peers: Arc<Clu
     let mut changes = partitions.changes();
     loop {
         peers.set_offline_replicas(partitions.offline_groups());
-        sleep(REPORT_INTERVAL).await;
+        let factor = u32::try_from(peers.replica_count() / REPLICAS_PER_INTERVAL + 1);
+        sleep(REPORT_INTERVAL * factor.unwrap_or(1)).await;
         if changes.changed().await.is_err() {
             return;
         }

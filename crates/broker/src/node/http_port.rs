@@ -1,4 +1,4 @@
-//! Runs the HTTP port. It has a thread of its own: a small broker has only one for Kafka's clients.
+//! Runs the HTTP port. It has threads of its own: a small broker has only one for Kafka's clients.
 //!
 //! Metrics and probes are served from the start of the node to its end, all else while Kafka's clients are.
 
@@ -58,7 +58,7 @@ impl HttpPort {
             health: Arc::clone(&context.health),
             application: Arc::clone(&port.application),
         };
-        let runtime = DedicatedRuntime::start("ottla-http")?;
+        let runtime = DedicatedRuntime::start("ottla-http", context.config.lanes)?;
         let stop = watch::Sender::new(());
         let mut serving = Vec::new();
         for ((listener, address), configured) in

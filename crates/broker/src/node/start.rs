@@ -116,9 +116,10 @@ impl Node {
         let observer = Arc::new(observer.map_err(StartError::TracesEndpoint)?);
         let listener_keys = ListenerKeys::load(&config)?;
         let peer_security = peer_security(&config, &listener_keys)?;
+        ottla_network::server::allow_password_checks(config.lanes);
         let keytabs = Keytabs::check(&config, &clock)?;
         let token_keys = TokenKeys::start(&config, &clock)?;
-        let open_store = |settings| TieredStorage::open(settings, object_store);
+        let open_store = |settings| TieredStorage::open(settings, object_store, config.lanes);
         let tiering = config.tiering.clone().map(open_store);
         let tiering = tiering.transpose().map_err(StartError::Store)?;
         let bound = BoundListeners::bind_all(&config).await?;

@@ -90,7 +90,7 @@ impl NodeStorage {
         let (state, has_inherited_proposal) =
             propose_generation(context, state_disk, &meta, is_new).await?;
         let incarnation = BrokerIdentity::new_incarnation(context.random.bytes16());
-        let control = DedicatedRuntime::start("ottla-control")?;
+        let control = DedicatedRuntime::start("ottla-control", 1)?;
         let peers = start_peers(context, &meta, incarnation, &control);
         // Dropped after all that has tasks on it.
         subsystems.started("control thread", async move {
@@ -241,6 +241,7 @@ fn directory_options(context: &StartupContext, memory: MemoryBudget) -> LogDirOp
     LogDirOptions {
         clock: Arc::clone(&context.clock),
         io_driver: IoDriver::Workers,
+        writers: context.config.lanes,
         open_files_max: segment_files_max() / context.config.log_dirs().count(),
         mapped_files_max: MAPPED_FILES_MAX / context.config.log_dirs().count(),
         reserve_bytes: DISK_RESERVE_BYTES,
@@ -393,6 +394,7 @@ fn start_peers(
         },
         clock: Arc::clone(&context.clock),
         frame_bytes_max: PEER_FRAME_BYTES_MAX.max(request_bytes_max),
+        lanes: context.config.lanes,
         control_runtime: control.handle(),
         metadata_handler: Some(Arc::new(PeerRequestRouter {
             metadata: answering,

@@ -2,10 +2,10 @@
 //! topic's counters do not go back when one of its replicas leaves.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_broker_state::context::BrokerContext;
-use ottla_broker_state::partitions::PartitionId;
+use ottla_broker_state::partitions::{PartitionId, UsageCursor};
 use ottla_network::metrics::MetricsPage;
 use ottla_protocol::TopicId;
 use ottla_replication::TrafficTotals;
@@ -13,8 +13,9 @@ use ottla_replication::TrafficTotals;
 /// Has entries only for the replicas that were open at the last scrape, and for their topics.
 #[derive(Default)]
 pub(super) struct TopicMetrics {
-    seen: BTreeMap<PartitionId, TrafficTotals>,
+    seen: BTreeMap<PartitionId, TopicTotals>,
     totals: BTreeMap<TopicId, TopicTotals>,
+    cursor: UsageCursor,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -25,29 +26,30 @@ struct TopicTotals {
 
 impl TopicMetrics {
     pub(super) fn write(&mut self, broker: &BrokerContext, page: &mut MetricsPage) {
-        let replicas = broker.partitions.open_replicas_by_id().into_iter();
-        self.update(
-            replicas.map(|(id, it)| (id, it.partition.traffic(), it.partition.log().size_bytes())),
+        let used = broker.partitions.used_replicas(&mut self.cursor);
+        let replicas = used.replicas.into_iter();
+        let counted =
+            replicas.map(|(id, it)| (id, it.partition.traffic(), it.partition.log().size_bytes()));
+        self.update(counted, used.are_all);
+        page.sample(
+            "ottla_log_bytes",
+            self.totals.values().map(|it| it.size_bytes).sum::<u64>(),
         );
         let image = broker.metadata_cache.current();
-        let named = self
+        let listed_max = broker.config.observability.listed_topics_max;
+        let omitted = self.totals.len().saturating_sub(listed_max);
+        // The charts need no topics without traffic.
+        let lists_all = page.includes("ottla_topic_log_bytes");
+        let traffic = |it: &TopicTotals| it.traffic.produced_bytes + it.traffic.fetched_bytes;
+        let wanted = self
             .totals
             .iter()
-            .filter_map(|(id, totals)| Some((&*image.topic_by_id(*id)?.name, totals)));
+            .filter(|(_, it)| lists_all || traffic(it) > 0);
+        let named =
+            wanted.filter_map(|(id, totals)| Some((&*image.topic_by_id(*id)?.name, totals)));
         let mut topics: Vec<_> = named.collect();
-        topics.sort_by_key(|(name, it)| {
-            (
-                Reverse((
-                    it.traffic.produced_bytes + it.traffic.fetched_bytes,
-                    it.size_bytes,
-                )),
-                *name,
-            )
-        });
-        let omitted = topics
-            .len()
-            .saturating_sub(broker.config.observability.listed_topics_max);
-        topics.truncate(topics.len() - omitted);
+        topics.sort_by_key(|(name, it)| (Reverse((traffic(it), it.size_bytes)), *name));
+        topics.truncate(listed_max);
         let mut write = |name, figure: fn(&TopicTotals) -> u64| {
             let mut family = page.family(name);
             for (topic, totals) in &topics {
@@ -67,16 +69,35 @@ impl TopicMetrics {
         page.sample("ottla_topic_omitted_topics", omitted);
     }
 
-    fn update(&mut self, replicas: impl Iterator<Item = (PartitionId, TrafficTotals, u64)>) {
-        let before = std::mem::take(self);
+    /// If these `are_all` replicas, the others are forgotten.
+    fn update(
+        &mut self,
+        replicas: impl Iterator<Item = (PartitionId, TrafficTotals, u64)>,
+        are_all: bool,
+    ) {
+        let mut present = BTreeSet::new();
         for (id, traffic, size_bytes) in replicas {
-            let topic = self.totals.entry(id.0).or_insert_with(|| TopicTotals {
-                size_bytes: 0,
-                ..before.totals.get(&id.0).copied().unwrap_or_default()
-            });
-            topic.traffic += traffic.since(before.seen.get(&id).copied().unwrap_or_default());
-            topic.size_bytes += size_bytes;
-            self.seen.insert(id, traffic);
+            let before = self.seen.insert(
+                id,
+                TopicTotals {
+                    traffic,
+                    size_bytes,
+                },
+            );
+            let (before, topic) = (
+                before.unwrap_or_default(),
+                self.totals.entry(id.0).or_default(),
+            );
+            topic.traffic += traffic.since(before.traffic);
+            topic.size_bytes = topic.size_bytes - before.size_bytes + size_bytes;
+            present.insert(id);
+        }
+        if are_all {
+            for (id, gone) in self.seen.extract_if(.., |id, _| !present.contains(id)) {
+                self.totals.entry(id.0).or_default().size_bytes -= gone.size_bytes;
+            }
+            self.totals
+                .retain(|id, _| present.range((*id, 0)..=(*id, i32::MAX)).next().is_some());
         }
     }
 }
@@ -99,6 +120,7 @@ mod tests {
                 (0..)
                     .zip(counted)
                     .map(|(partition, bytes)| ((topic, partition), traffic(*bytes), 1)),
+                true,
             );
             metrics
                 .totals

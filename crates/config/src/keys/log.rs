@@ -22,7 +22,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::AtLeast(0),
         "The size of the write-ahead log in each log directory. With ottla.flush=fsync, small writes to all partitions \
          share one sync of this log. A larger log needs fewer checkpoints and more memory. If this is 0, each write \
-         syncs its partition's own file.",
+         syncs its partition's own file. On a large machine, the default grows with that of ottla.memory.budget.bytes.",
     ),
     SettingDefinition::new(
         "ottla.wal.start.after.syncs",

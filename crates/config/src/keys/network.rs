@@ -74,7 +74,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::AtLeast(1 << 20),
         "The memory for everything that grows with the load: requests, responses, records that wait for the disk, \
          and the positions of recent batches. When a part of it is used up, the broker slows its clients. Under a \
-         memory limit below 2 GiB, the default is half of the limit.",
+         memory limit below 2 GiB, the default is half of the limit. On a large machine, it is 1 GiB for every four worker threads and \
+         8 GiB of memory, up to 4 GiB.",
     ),
     SettingDefinition::new(
         "ottla.replicas.max",
@@ -140,7 +141,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("0"),
         SettingValidator::Between(0, 1_024),
         "The number of threads that serve connections and partitions. The value 0 means one fewer than the number of \
-         CPU cores available to the process, but at least one.",
+         CPU cores available to the process, but at least one. For every two threads, up to 16, the broker uses one writer \
+         for each log directory and one data connection to each other broker.",
     ),
     SettingDefinition::new(
         "socket.send.buffer.bytes",

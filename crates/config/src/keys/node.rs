@@ -397,7 +397,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("4"),
         SettingValidator::Between(1, 1000),
         "The balancer starts no new moves while this many partitions are being moved. A partition with less than 64 KiB \
-         counts as 1/32.",
+         counts as 1/128.",
     ),
     SettingDefinition::new(
         "ottla.balance.all.partitions",

@@ -242,6 +242,26 @@ fn a_single_bitnami_broker_with_zookeeper_starts() {
 }
 
 #[test]
+fn threads_and_budgets_grow_with_both_cores_and_memory() {
+    let on = |cores, gib: usize, variables: &str| {
+        let memory = format!("MemTotal:  {} kB\n", gib << 20);
+        let mut sources = container(variables, &[("/proc/meminfo", &memory)]);
+        sources.cores = cores;
+        let config = built(sources).config;
+        let mib = [
+            config.log.memory_budget_bytes >> 20,
+            config.log.wal_bytes as usize >> 20,
+        ];
+        (config.worker_threads, config.lanes, mib)
+    };
+    assert_eq!(on(2, 256, ""), (1, 1, [1024, 128]));
+    assert_eq!(on(64, 12, ""), (63, 8, [1024, 128]));
+    assert_eq!(on(9, 256, ""), (8, 4, [2048, 256]));
+    assert_eq!(on(64, 256, "OTTLA_WAL_BYTES=0"), (63, 8, [4096, 0]));
+    assert_eq!(on(64, 256, "OTTLA_WORKER_THREADS=3"), (3, 1, [1024, 128]));
+}
+
+#[test]
 fn budgets_without_a_setting_shrink_with_the_memory_limit() {
     let under = |mib: usize, variables: &str| {
         let bytes = (mib << 20).to_string();

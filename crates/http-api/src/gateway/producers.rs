@@ -78,3 +78,23 @@ impl IdleProducers {
         idle.insert((partition.clone(), producer.producer_id), producer);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn twice_as_many_producers_as_the_limit_are_not_all_kept() {
+        let (producers, partition) = (IdleProducers::default(), TopicPartition::new("t", 0));
+        for producer_id in (0..).take(2 * IDLE_PRODUCERS_MAX) {
+            let producer = ProducerStamp {
+                producer_id,
+                producer_epoch: ProducerEpoch(0),
+                base_sequence: 0,
+                transactional: false,
+            };
+            producers.give_back(&partition, producer, Some(1));
+        }
+        assert_eq!(producers.count(), IDLE_PRODUCERS_MAX);
+    }
+}

@@ -47,7 +47,7 @@ impl EncodingThreads {
         }
         let idle = self.idle.lock().pop();
         let thread = idle
-            .map_or_else(|| DedicatedRuntime::start("capture-encoder"), Ok)
+            .map_or_else(|| DedicatedRuntime::start("capture-encoder", 1), Ok)
             .map_err(CaptureError::NoThread)?;
         let result = thread.handle().spawn(async move { work() }).await;
         let result = result.map_err(|_| CaptureError::ThreadEnded)?;

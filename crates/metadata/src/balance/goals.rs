@@ -25,7 +25,7 @@ use crate::operations::TargetReplicas;
 const HOT_BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 
 /// So many moves of small partitions count as one.
-const SMALL_MOVES_PER_MOVE: usize = 32;
+const SMALL_MOVES_PER_MOVE: usize = 128;
 /// A partition is small if it has less than this, together with what it receives in ten seconds.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 

@@ -440,13 +440,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         let mut response_bytes = 0;
         match answer {
             ResponseAction::Send(mut response) => {
-                let completed = HandledRequest {
-                    peer: &self.peer,
-                    header: &header,
-                    work_time: self.work_time.take(),
-                };
-                let throttled = self.network.service.on_response(completed, &mut response);
-                self.throttle(&header, throttled);
+                self.count_response(&header, &mut response, Duration::ZERO);
                 self.tell_throttle_time(&mut response);
                 match encode_response(&header, response) {
                     Ok(frame) => response_bytes = self.queue(frame, permit),
@@ -454,6 +448,14 @@ impl<S: RequestStream> ClientConnectionTask<S> {
                 }
             }
             ResponseAction::SendEncoded(frame) => response_bytes = self.queue(frame, permit),
+            ResponseAction::SendBuilt {
+                frame,
+                mut summary,
+                work_time,
+            } => {
+                self.count_response(&header, &mut summary, work_time);
+                response_bytes = self.queue(frame, permit);
+            }
             ResponseAction::SendNothing => {}
             ResponseAction::CloseConnection if self.peer.failures.is_dead_end() => {
                 self.close_after_sending(CloseReason::SentElsewhere);
@@ -472,6 +474,21 @@ impl<S: RequestStream> ClientConnectionTask<S> {
             request_bytes: frame_bytes,
             response_bytes,
         });
+    }
+
+    fn count_response(
+        &mut self,
+        header: &RequestHeader,
+        response: &mut Response,
+        other_work: Duration,
+    ) {
+        let completed = HandledRequest {
+            peer: &self.peer,
+            header,
+            work_time: self.work_time.take() + other_work,
+        };
+        let throttled = self.network.service.on_response(completed, response);
+        self.throttle(header, throttled);
     }
 
     fn throttle(&mut self, header: &RequestHeader, time: Duration) {

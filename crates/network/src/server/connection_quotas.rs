@@ -260,6 +260,16 @@ mod tests {
     }
 
     #[test]
+    fn twice_as_many_addresses_as_are_remembered_can_connect() {
+        let admission = admission(10, 1, &[]);
+        for number in (0_u32..).take(2 * CREATING_ADDRESSES_MAX) {
+            let address = IpAddr::from(number.to_be_bytes());
+            assert_eq!(admission.reject_creation(address, 1.0), None);
+        }
+        assert!(admission.state.lock().creations_by_address.len() <= CREATING_ADDRESSES_MAX);
+    }
+
+    #[test]
     fn each_address_has_its_own_limit() {
         let admission = admission(10, 1, &[("10.0.0.2", 2), ("10.0.0.3", 0)]);
         let first = enter(&admission, "10.0.0.1").unwrap();

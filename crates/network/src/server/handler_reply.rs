@@ -7,6 +7,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use ottla_protocol::response::{Response, ResponseFrame};
 
@@ -25,14 +26,18 @@ pub enum HandlerReply {
 
 /// How the connection completes a request.
 #[derive(Debug)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "a response is moved a few times; a box would cost an allocation for each"
-)]
 pub enum ResponseAction {
     Send(Response),
     /// Send this response, which is already encoded.
     SendEncoded(ResponseFrame),
+    /// Send a response that another thread has built.
+    SendBuilt {
+        frame: ResponseFrame,
+        /// A small response with the same kind of error, which stands for it in quotas and metrics.
+        summary: Response,
+        /// How long that thread has worked for this request.
+        work_time: Duration,
+    },
     /// Send nothing: a produce request with acks=0 succeeded.
     SendNothing,
     /// Send nothing and close the connection: this tells a producer that its request with acks=0 failed.

@@ -50,6 +50,7 @@ pub use greeting::{ListenerSecurity, ListenerTls};
 pub use handler_reply::{HandlerReply, ResponseAction};
 pub use listener::{Acceptor, SocketServer};
 pub use memory::RequestMemory;
+pub use password_check::allow_password_checks;
 pub(crate) use password_check::{PasswordTurn, StoredPassword};
 pub use recent_failures::{ProducedPartition, RecentFailures};
 pub use relayed::introduce;

@@ -1,8 +1,8 @@
 //! Compares passwords with what the cluster stores of them. That takes milliseconds of CPU time, so it is done on threads
-//! that may block, and two at once.
+//! that may block, and only a few at once.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use ottla_platform::work::blocking;
 use ottla_security::sasl::{Credential, PlainLogin, ScramMechanism, ServerError};
@@ -10,7 +10,14 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::sasl::StoredUsers;
 
-static TURNS: Semaphore = Semaphore::const_new(2);
+const TURNS_MIN: usize = 2;
+static TURNS: Semaphore = Semaphore::const_new(TURNS_MIN);
+
+/// Lets this process check so many passwords at once, if that is more than two. Only the first call counts.
+pub fn allow_password_checks(count: usize) {
+    static RAISED: Once = Once::new();
+    RAISED.call_once(|| TURNS.add_permits(count.saturating_sub(TURNS_MIN)));
+}
 
 /// The right to derive keys from a password.
 pub(crate) struct PasswordTurn {

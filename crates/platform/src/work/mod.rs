@@ -16,8 +16,10 @@ mod tasks;
 use tasks as form;
 
 mod action;
+mod lanes;
 mod runtime;
 
 pub use action::WorkerAction;
 pub use form::{DedicatedRuntime, HAS_THREADS, Notifier, Worker, blocking, may_block_here};
+pub use lanes::{ReadMostly, lane_of};
 pub use runtime::runtime_builder;

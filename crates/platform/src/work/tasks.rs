@@ -128,7 +128,7 @@ impl DedicatedRuntime {
     ///
     /// # Errors
     /// None.
-    pub fn start(_name: &str) -> io::Result<DedicatedRuntime> {
+    pub fn start(_name: &str, _threads: usize) -> io::Result<DedicatedRuntime> {
         Ok(DedicatedRuntime(Handle::current()))
     }
 
@@ -136,8 +136,8 @@ impl DedicatedRuntime {
     ///
     /// # Errors
     /// None.
-    pub fn start_background(name: &str) -> io::Result<DedicatedRuntime> {
-        DedicatedRuntime::start(name)
+    pub fn start_background(name: &str, threads: usize) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start(name, threads)
     }
 
     /// The runtime to spawn tasks on.

@@ -86,27 +86,31 @@ impl Worker {
     }
 }
 
-/// A thread with its own runtime. It ends when this is dropped.
+/// Threads with a runtime of their own. They end when this is dropped.
 #[derive(Debug)]
 pub struct DedicatedRuntime(Option<Runtime>);
 
 impl DedicatedRuntime {
     /// # Errors
     /// The operating system has no more threads or file descriptors.
-    pub fn start(name: &str) -> io::Result<DedicatedRuntime> {
-        DedicatedRuntime::start_with(name, || ())
+    pub fn start(name: &str, threads: usize) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start_with(name, threads, || ())
     }
 
     /// Like [`DedicatedRuntime::start`], for work that yields the processor to clients. That includes its blocking work.
     ///
     /// # Errors
     /// The operating system has no more threads or file descriptors.
-    pub fn start_background(name: &str) -> io::Result<DedicatedRuntime> {
-        DedicatedRuntime::start_with(name, lower_priority)
+    pub fn start_background(name: &str, threads: usize) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start_with(name, threads, lower_priority)
     }
 
-    fn start_with(name: &str, prepare_thread: fn()) -> io::Result<DedicatedRuntime> {
-        let runtime = runtime_builder(1)
+    fn start_with(
+        name: &str,
+        threads: usize,
+        prepare_thread: fn(),
+    ) -> io::Result<DedicatedRuntime> {
+        let runtime = runtime_builder(threads)
             .thread_name(name)
             .on_thread_start(prepare_thread)
             .build()?;

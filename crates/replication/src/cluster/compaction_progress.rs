@@ -53,7 +53,7 @@ impl Cluster {
         let requests = others.map(|node| {
             let body = body.clone();
             async move {
-                let link = self.endpoint().connection(node, Channel::Data)?;
+                let link = self.endpoint().connection(node, Channel::Data(0))?;
                 let response = timeout(
                     self.delays.at_least(RESPONSE_TIMEOUT),
                     link.request(PeerRequestKind::CompactedOffset, group, vec![body]),

@@ -241,7 +241,9 @@ impl Cluster {
         let mut disks = self.disks.lock();
         if !disks.iter().any(|it| it.is_of(directory)) {
             disks.push(directory.probe());
-            let share = directory.memory().replication.limit_bytes() / CONNECTIONS_PER_BUDGET;
+            let share = directory.memory().replication.limit_bytes()
+                / CONNECTIONS_PER_BUDGET
+                / self.endpoint.lanes();
             self.connection_bytes_max.store(share, Ordering::Relaxed);
         }
     }

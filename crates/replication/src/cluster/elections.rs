@@ -6,6 +6,8 @@
 //! from competing. An election that begins voids the one before, so a replica starts none while one is pending,
 //! and the delays double with each term that ends without a leader.
 //!
+//! If many groups are leaderless, those for which a client waits go first, then those that were in use, and then the idle ones.
+//!
 //! On a slow network a replica learns late of what the others do, so it also waits some round trips for that.
 
 use std::collections::BTreeMap;
@@ -50,6 +52,8 @@ pub(super) struct GroupElectionState {
     pub(super) term: LeaderEpoch,
     /// How many replicas go first.
     pub(super) rank: u32,
+    /// Whether the log has been written or read in the last seconds.
+    pub(super) is_in_use: bool,
 }
 
 /// Where a replica stands whose group has no named leader.
@@ -79,6 +83,7 @@ pub(super) struct ElectionPlanner {
 struct LeaderlessGroup {
     view: GroupElectionState,
     since: Duration,
+    urgency: Urgency,
     /// Of this replica; after a failed term, of any.
     last_campaign: Option<Duration>,
     /// How often the term has changed since.
@@ -87,7 +92,23 @@ struct LeaderlessGroup {
     progressed_at: Option<Duration>,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    Awaited,
+    InUse,
+    Idle,
+}
+
 impl ElectionPlanner {
+    /// Clients wait for the leaders of these groups.
+    pub(super) fn hurry(&mut self, groups: impl IntoIterator<Item = u64>) {
+        for group in groups {
+            if let Some(known) = self.leaderless.get_mut(&group) {
+                known.urgency = Urgency::Awaited;
+            }
+        }
+    }
+
     pub(super) fn set_excess_delay(&mut self, excess: Duration) {
         self.excess_delay = excess;
     }
@@ -121,17 +142,23 @@ impl ElectionPlanner {
         views: impl IntoIterator<Item = GroupElectionState>,
     ) -> Vec<u64> {
         views.into_iter().for_each(|view| self.observe(now, view));
-        let crowd = self.leaderless.len() / LEADERLESS_PER_DELAY;
-        let crowd = u32::try_from(crowd + 1).unwrap_or(u32::MAX);
-        let (step, again) = (RANK_DELAY * crowd, RETRY_DELAY * crowd);
-        let excess = self.excess_delay;
-        let pending = self.leaderless.values().filter(|it| it.is_pending(now));
-        let room = PENDING_ELECTIONS_MAX.saturating_sub(pending.count());
+        let (mut counts, mut pending) = ([0; 3], 0);
+        for group in self.leaderless.values() {
+            counts[group.urgency as usize] += 1;
+            pending += usize::from(group.is_pending(now));
+        }
+        let room = PENDING_ELECTIONS_MAX.saturating_sub(pending);
+        let factor =
+            |groups: usize| u32::try_from(groups / LEADERLESS_PER_DELAY + 1).unwrap_or(u32::MAX);
+        // A group waits only for those that are at least as urgent, but its election competes with all that are pending.
+        let crowds = [1, 2, 3].map(|it| factor(counts[..it].iter().sum()));
+        let (busy, excess) = (factor(pending), self.excess_delay);
         let is_due = |group: &&mut LeaderlessGroup| {
             let Some(delay) = group.view.state.delay() else {
                 return false;
             };
-            let rank = group.view.rank;
+            let (rank, crowd) = (group.view.rank, crowds[group.urgency as usize].max(busy));
+            let (step, again) = (RANK_DELAY * crowd, RETRY_DELAY * crowd);
             let patience = 1 << (group.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
             let due = match group.last_campaign {
                 None => group.since + delay + step * rank,
@@ -143,12 +170,14 @@ impl ElectionPlanner {
                 .map(|at| at + excess * ROUND_TRIPS_PER_STEP);
             now >= due.max(overdue.unwrap_or(group.since) + excess * ROUND_TRIPS_PER_RANK * rank)
         };
-        let due = self.leaderless.values_mut().filter(is_due);
+        let mut due = Vec::from_iter(self.leaderless.values_mut().filter(is_due));
+        due.sort_by_key(|it| it.urgency);
         let begin = |group: &mut LeaderlessGroup| {
             group.last_campaign = Some(now);
             group.view.group
         };
-        due.take(ELECTIONS_PER_PASS_MAX.min(room))
+        due.into_iter()
+            .take(ELECTIONS_PER_PASS_MAX.min(room))
             .map(begin)
             .collect()
     }
@@ -163,6 +192,11 @@ impl ElectionPlanner {
         let is_unannounced = view.state == CampaignState::Unannounced;
         let Some(known) = self.leaderless.get_mut(&view.group) else {
             let new = LeaderlessGroup {
+                urgency: if view.is_in_use {
+                    Urgency::InUse
+                } else {
+                    Urgency::Idle
+                },
                 view,
                 since: now,
                 last_campaign: None,
@@ -223,6 +257,7 @@ mod tests {
             state: standing,
             term: LeaderEpoch(1),
             rank: 0,
+            is_in_use: false,
         }
     }
 
@@ -376,6 +411,20 @@ mod tests {
         let mut views = (0..500).map(|group| view(group, CampaignState::Leaderless));
         let begun = [0, 20, 40, 100].map(|at| elections.plan(ms(at), &mut views).len());
         assert_eq!(begun, [200, 200, 0, 100]);
+    }
+
+    #[test]
+    fn groups_that_clients_need_go_first_and_do_not_wait_for_the_crowd() {
+        let mut elections = ElectionPlanner::default();
+        let views = (0..5_000).map(|group| GroupElectionState {
+            is_in_use: group == 4_000,
+            rank: u32::from(group == 4_999),
+            ..view(group, CampaignState::Leaderless)
+        });
+        assert_eq!(elections.plan(ms(0), views)[..2], [4_000, 0]);
+        elections.forget(4_000);
+        elections.hurry([4_999]);
+        assert_eq!(elections.plan(ms(150), [])[..2], [4_999, 199]);
     }
 
     #[test]

@@ -47,7 +47,7 @@ impl Cluster {
             replicas.iter().map(|replica| replica.node).collect()
         };
         for node in others.into_iter().filter(|node| *node != self.me()) {
-            let Some(link) = self.endpoint().connection(node, Channel::Data) else {
+            let Some(link) = self.endpoint().connection(node, Channel::Bulk) else {
                 continue;
             };
             let body = vec![Bytes::copy_from_slice(&index.0.to_be_bytes())];

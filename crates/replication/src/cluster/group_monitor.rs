@@ -81,7 +81,7 @@ impl GroupMonitor {
     async fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
         let now = cluster.clock.boottime();
         let (returned, restarted) = {
-            let mut liveness = cluster.liveness.lock();
+            let mut liveness = cluster.liveness.write();
             liveness.check_delay(now);
             liveness.take_returned()
         };
@@ -91,7 +91,14 @@ impl GroupMonitor {
         let has_returned = !returned.is_empty();
         let brokers_changed = has_returned || self.brokers != before;
         if brokers_changed {
-            self.active.extend(cluster.registry.groups());
+            let is_same = |node| !has_returned && self.brokers.of(node) == before.of(node);
+            // A follower has nothing to do about other followers.
+            let is_affected = |group: &u64| {
+                let leader = cluster.leaders.get(*group).map(|it| it.node);
+                !leader.is_some_and(|it| it != cluster.me() && is_same(it) && is_same(cluster.me()))
+            };
+            let affected = cluster.registry.groups().into_iter().filter(is_affected);
+            self.active.extend(affected);
         }
         if has_returned {
             self.schedule.broker_returned();
@@ -101,7 +108,7 @@ impl GroupMonitor {
         let duties = if is_early {
             PassDuties::default()
         } else {
-            self.schedule.next_pass()
+            self.schedule.next_pass(cluster.registry.len())
         };
         if duties.repeats_commits {
             self.commit_announcer.repeat();
@@ -114,7 +121,7 @@ impl GroupMonitor {
         for some in groups.chunks(GROUPS_PER_STEP) {
             let (replicas, now) = (self.visit(cluster, some), cluster.clock.boottime());
             // A long pass is not a delay of this broker, because the heartbeats run between its steps.
-            cluster.liveness.lock().check_delay(now);
+            cluster.liveness.write().check_delay(now);
             forget_known_commits(&replicas, &restarted);
             self.in_sync.note_restarts(&replicas, &restarted);
             if has_returned {
@@ -206,6 +213,7 @@ impl GroupMonitor {
             announcements.push((*group, verdict.announcement));
             match verdict.decision {
                 Decision::Campaign { state, rank } => views.push(GroupElectionState {
+                    is_in_use: replica.partition.log().is_awake(),
                     group: *group,
                     state,
                     term: replica.partition.leader_epoch(),
@@ -252,6 +260,7 @@ impl GroupMonitor {
     fn start_elections(&mut self, cluster: &Cluster, views: Vec<GroupElectionState>) {
         let now = cluster.clock.boottime();
         self.elections.set_excess_delay(cluster.delays.excess());
+        self.elections.hurry(cluster.active_groups.take_awaited());
         let due = self.elections.plan(now, views);
         if due.is_empty() {
             return;
@@ -414,7 +423,7 @@ impl Cluster {
     }
 
     fn reaches_majority(&self, replicas: &[NodeId], now: Duration) -> bool {
-        let liveness = self.liveness.lock();
+        let liveness = self.liveness.read();
         let heard = replicas
             .iter()
             .filter(|node| node.host() == self.me() || liveness.is_alive(node.host(), now))

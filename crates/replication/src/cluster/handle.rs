@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
+use ottla_platform::work::ReadMostly;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::extensions::recovery::{BackupContinuation, ForcedLeader};
 use ottla_protocol::types::NodeId;
@@ -72,6 +73,8 @@ pub struct ClusterOptions {
     pub clock: Arc<dyn Clock>,
     /// Largest message between brokers; must be larger than any batch.
     pub frame_bytes_max: usize,
+    /// The number of data connections to each peer.
+    pub lanes: usize,
     /// Runs heartbeats and elections; should be a runtime of its own.
     pub control_runtime: Handle,
     /// Handles requests about the cluster's metadata and transactions.
@@ -92,7 +95,7 @@ pub struct Cluster {
     pub(super) registry: ReplicaRegistry,
     pub(super) leaders: Arc<GroupLeaders>,
     pub(super) throttles: Arc<ReplicationQuotas>,
-    pub(super) liveness: Mutex<Liveness>,
+    pub(super) liveness: ReadMostly<Liveness>,
     /// Lock order: after `liveness`.
     pub(super) statuses: Mutex<Statuses>,
     /// A copy from the own status, which is read for each request.
@@ -139,6 +142,7 @@ impl Cluster {
             security: options.security,
             delays: Arc::clone(&delays),
             frame_bytes_max: options.frame_bytes_max,
+            lanes: options.lanes,
             control_runtime: options.control_runtime.clone(),
         });
         let now = options.clock.boottime();
@@ -147,7 +151,7 @@ impl Cluster {
         let throttles = ReplicationQuotas::new(Arc::clone(&options.clock), Arc::clone(&leaders));
         Cluster {
             endpoint,
-            liveness: Mutex::new(Liveness::new(Arc::clone(&delays), now)),
+            liveness: ReadMostly::new(Liveness::new(Arc::clone(&delays), now)),
             delays,
             timing: options.timing,
             clock: options.clock,
@@ -220,18 +224,25 @@ impl Cluster {
 
     /// Whether a peer has been heard in both directions recently.
     pub fn is_alive(&self, node: NodeId) -> bool {
-        self.liveness.lock().is_alive(node, self.clock.boottime())
+        self.liveness.read().is_alive(node, self.clock.boottime())
     }
 
     /// Whether a peer has not been heard, although this broker was running.
     pub(crate) fn is_dead(&self, node: NodeId) -> bool {
-        node != self.me() && self.liveness.lock().is_dead(node, self.clock.boottime())
+        node != self.me() && self.liveness.read().is_dead(node, self.clock.boottime())
     }
 
     /// The voters of a group, as its replica here knows them.
     pub fn voters_of(&self, group: u64) -> Arc<[NodeId]> {
         let replica = self.registry.get(group);
         replica.map(|it| it.partition.voters()).unwrap_or_default()
+    }
+
+    /// A client waits for the leader of a group, so its election goes first if the group has a replica here.
+    pub fn hurry_election(&self, group: u64) {
+        if self.registry.get(group).is_some() {
+            self.active_groups.mark_awaited(group);
+        }
     }
 
     /// The number of open replicas and witnesses.
@@ -253,7 +264,7 @@ impl Cluster {
         // Dead letters must not delay heartbeats.
         let is_large = kind == PeerRequestKind::Share && request.len() > 64 << 10;
         let channel = if is_large {
-            Channel::Data
+            Channel::Bulk
         } else {
             Channel::Control
         };

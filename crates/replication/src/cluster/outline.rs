@@ -65,7 +65,7 @@ impl Cluster {
     async fn send_outline_request(&self, node: NodeId, group: u64, request: u8) -> Option<Bytes> {
         let link = self
             .endpoint()
-            .connection(node, Channel::Data)
+            .connection(node, Channel::Data(0))
             .filter(|_| self.is_alive(node))?;
         let asked = link.request(
             PeerRequestKind::Outline,

@@ -11,8 +11,10 @@ const PASSES_PER_CHECK: u32 = 10;
 const ACTIVE_GROUPS_PER_PASS: usize = 100;
 /// ... up to this many passes.
 const PASSES_PER_CHECK_MAX: u32 = 200;
-/// Every so many passes, all groups are checked, whether or not anything woke them.
+/// Every so many passes, all groups are checked, whether or not anything woke them, ...
 const PASSES_PER_FULL_CHECK: u32 = 400;
+/// ... or that often for each time that there are so many groups.
+const GROUPS_PER_FULL_CHECK: usize = 5_000;
 /// So many passes after a broker has returned, the commit indexes that it has not acknowledged are announced again: it needs
 /// a while to open its replicas.
 const PASSES_AFTER_RETURN: [u32; 3] = [40, 400, 1_600];
@@ -45,8 +47,10 @@ pub(super) struct PassSchedule {
 }
 
 impl PassSchedule {
-    pub(super) fn next_pass(&mut self) -> PassDuties {
-        let is_full = self.passes.is_multiple_of(PASSES_PER_FULL_CHECK);
+    pub(super) fn next_pass(&mut self, groups: usize) -> PassDuties {
+        let factor = u32::try_from(groups / GROUPS_PER_FULL_CHECK).unwrap_or(u32::MAX);
+        let interval = PASSES_PER_FULL_CHECK.saturating_mul(factor.max(1));
+        let is_full = self.passes.is_multiple_of(interval);
         self.passes = self.passes.wrapping_add(1);
         let since = |pass| self.passes.wrapping_sub(pass);
         let repeats_commits = PASSES_AFTER_RETURN.contains(&since(self.return_pass));
@@ -104,7 +108,7 @@ mod tests {
     fn checks_of_many_groups_are_further_apart() {
         for (groups, expected) in [(0, 10), (1_000, 10), (5_000, 50), (90_000, 200)] {
             let mut schedule = after_check_of(groups);
-            let next = (1..500).find(|_| schedule.next_pass().checks);
+            let next = (1..500).find(|_| schedule.next_pass(0).checks);
             assert_eq!(next, Some(expected), "{groups} groups");
         }
     }
@@ -114,7 +118,7 @@ mod tests {
         let mut schedule = after_check_of(0);
         let next = (1..500).find(|_| {
             schedule.broker_died(5_000);
-            schedule.next_pass().checks
+            schedule.next_pass(0).checks
         });
         assert_eq!(next, Some(50));
     }
@@ -122,9 +126,9 @@ mod tests {
     #[test]
     fn all_groups_are_checked_regularly_and_after_a_broker_has_returned() {
         let mut schedule = after_check_of(0);
-        schedule.next_pass();
+        schedule.next_pass(0);
         schedule.broker_returned();
-        let passes = (1..500).map(|number| (number, schedule.next_pass()));
+        let passes = (1..500).map(|number| (number, schedule.next_pass(0)));
         let full = passes.filter(|(_, it)| it.checks && it.wakes_all);
         let full = Vec::from_iter(full.map(|(number, it)| (number, it.repeats_commits)));
         assert_eq!(full, [(40, true), (399, false), (400, true)]);

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use ottla_platform::seed::HashMap;
+use ottla_platform::work::ReadMostly;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
-use parking_lot::RwLock;
 
 use crate::members::{MemberSet, ReplicaKey};
 use crate::partition::Partition;
@@ -61,7 +61,7 @@ impl HostedReplica {
 
 /// Open replicas by group id.
 #[derive(Default)]
-pub(crate) struct ReplicaRegistry(RwLock<HashMap<u64, Arc<HostedReplica>>>);
+pub(crate) struct ReplicaRegistry(ReadMostly<HashMap<u64, Arc<HostedReplica>>>);
 
 impl ReplicaRegistry {
     pub(crate) fn insert(&self, group: u64, replica: HostedReplica) {

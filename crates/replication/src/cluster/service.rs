@@ -153,7 +153,7 @@ impl Cluster {
         }
         heard.insert(from.node, (from.incarnation, news.version));
         let now = self.clock.boottime();
-        self.liveness.lock().heartbeat_received(from.node, now);
+        self.liveness.write().heartbeat_received(from.node, now);
         Ok(heartbeat::encode_response(news.version))
     }
 
@@ -175,7 +175,7 @@ impl Cluster {
         let leader = self.leaders.get(group)?;
         let now = || self.clock.boottime();
         let is_named =
-            leader.node == self.me() || is_named(self.liveness.lock().fitness(leader.node, now()));
+            leader.node == self.me() || is_named(self.liveness.read().fitness(leader.node, now()));
         is_named.then_some(leader)
     }
 

@@ -13,7 +13,7 @@ use super::handle::Cluster;
 use super::replica_conditions::ReplicaCondition;
 use super::rules::Fitness;
 use super::status::BrokerStatus;
-use crate::transport::{Channel, PeerError, RemoteBroker};
+use crate::transport::{PeerError, RemoteBroker};
 
 const METADATA_GROUP: u64 = 0;
 
@@ -44,7 +44,7 @@ impl Cluster {
         let me = self.me();
         let mut all = self.endpoint.peer_ids();
         all.push(me);
-        let liveness = self.liveness.lock();
+        let liveness = self.liveness.read();
         let statuses = self.statuses.lock();
         let fitness = |node| {
             if node == me {
@@ -91,7 +91,7 @@ impl Cluster {
             reaches,
             ..BrokerStatus::default()
         };
-        let liveness = self.liveness.lock();
+        let liveness = self.liveness.read();
         let mut statuses = self.statuses.lock();
         let is_heard = |node| {
             liveness.is_heard_at_all(node, now) && !PlantedBug::FencedLeaderStays.is_active()
@@ -190,7 +190,7 @@ impl Cluster {
     /// Whether a peer is in service, and has not come and gone lately.
     pub fn is_steady(&self, node: NodeId) -> bool {
         let now = self.clock.boottime();
-        let of_heartbeats = self.liveness.lock().fitness(node, now);
+        let of_heartbeats = self.liveness.read().fitness(node, now);
         of_heartbeats.max(self.statuses.lock().fitness(self.me(), node)) == Fitness::Fit
     }
 
@@ -219,10 +219,12 @@ impl Cluster {
             ..NetworkReport::default()
         };
         for peer in self.endpoint.peer_ids() {
-            let (responds, sends) = self.liveness.lock().directions(peer, now);
+            let (responds, sends) = self.liveness.read().directions(peer, now);
             report.heard.extend((responds || sends).then_some(peer));
-            let links = Channel::ALL.map(|it| self.endpoint.connection(peer, it));
-            let relay = links.iter().flatten().find_map(|it| it.remote()?.relay);
+            let relay = self
+                .endpoint
+                .connections_of(peer)
+                .find_map(|it| it.remote()?.relay);
             let broken = |from, to, relay| BrokenConnection { from, to, relay };
             if !self.endpoint.reaches_directly(peer) {
                 report.broken.push(broken(me, peer, relay));

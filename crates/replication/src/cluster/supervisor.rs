@@ -116,7 +116,7 @@ impl Cluster {
     /// A data connection, established while heartbeats could not be sent, may still seem to work: nobody
     /// would ever notice that it does not.
     fn connection_lost(&self, node: NodeId, heartbeats: &HeartbeatState) {
-        if self.liveness.lock().connection_lost(node) {
+        if self.liveness.write().connection_lost(node) {
             self.active_groups.request_pass();
         }
         if heartbeats.acked_at.elapsed() > self.delays.timeout_of(node) {
@@ -138,7 +138,7 @@ impl Cluster {
             (heartbeats.incarnation, heartbeats.acked_version) = (remote.incarnation, 0);
             (heartbeats.reported_version, heartbeats.waiting_since) = (0, None);
             heartbeats.sent_status = None;
-            self.liveness.lock().peer_restarted(node);
+            self.liveness.write().peer_restarted(node);
         }
         let sent = self.clock.boottime();
         let waiting_since = *heartbeats.waiting_since.get_or_insert(sent);
@@ -158,7 +158,7 @@ impl Cluster {
                 heartbeats.waiting_since = None;
                 self.delays
                     .record_response(node, now.saturating_sub(waiting_since));
-                self.liveness.lock().heartbeat_answered(node, sent, now);
+                self.liveness.write().heartbeat_answered(node, sent, now);
                 heartbeats.acked_version = heartbeat::decode_response(echo).unwrap_or(0);
                 heartbeats.acked_at = Instant::now();
                 self.send_report(link, node, heartbeats).await;
@@ -209,9 +209,15 @@ impl Cluster {
         let sent_version = heartbeats.sent_status.as_ref().map(|it| it.version);
         let is_due = sent_version != Some(self.statuses.lock().own().version)
             || examines && !self.is_alive(remote.node);
-        let data = || self.endpoint.connection(remote.node, Channel::Data);
+        let data = |channel| self.endpoint.connection(remote.node, channel);
+        let may_be_stuck = || {
+            self.endpoint
+                .data_channels()
+                .filter_map(data)
+                .any(|it| it.may_be_stuck())
+        };
         let is_unreached = || self.statuses.lock().is_unreached(remote.node);
-        let mut probes = examines && (data().is_some_and(|it| it.may_be_stuck()) || is_unreached());
+        let mut probes = examines && (may_be_stuck() || is_unreached());
         if is_due {
             let status = self.statuses.lock().own().clone();
             let asked = link.request(

@@ -100,6 +100,7 @@ impl ClusterHarness {
     /// Starts a broker and opens its groups as given, or bootstraps them.
     async fn start_broker(&mut self, id: i32, listener: Listener, beginning: Option<ReplicaStart>) {
         let cluster = Cluster::start(ClusterOptions {
+            lanes: 2,
             me: BrokerIdentity {
                 starts: 1,
                 cluster_id: "harness".into(),

@@ -121,7 +121,8 @@ impl Partition {
             {
                 return None;
             }
-            outboxes.push(cluster.outboxes().of(&cluster, *node, *directory)?);
+            let group = self.log().identity().group_id;
+            outboxes.push(cluster.outboxes().of(&cluster, *node, *directory, group)?);
         }
         let voters = members.voters.len();
         (outboxes.len() + 1 > voters / 2).then_some((outboxes, voters))

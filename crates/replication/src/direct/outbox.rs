@@ -1,4 +1,4 @@
-//! The groups that have something to send directly to one other broker, and the task that sends it in bundles.
+//! The groups that have something to send directly to one other broker in one lane, and the task that sends it in bundles.
 //!
 //! An outbox holds groups and no frames, and each group at most twice. The frames are read from the log when a bundle is
 //! made, so a slow follower costs no memory.
@@ -29,13 +29,13 @@ const BUSY_COMMIT_DELAY: Duration = Duration::from_millis(25);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const BUNDLES_IN_FLIGHT_MAX: usize = 64;
 
-/// The outboxes of a broker, by the other broker and the log directory that its groups know it by.
+/// The outboxes of a broker, by the other broker, the log directory that its groups know it by, and the lane.
 #[derive(Default)]
 pub(crate) struct Outboxes(Mutex<OutboxTasks>);
 
 #[derive(Default)]
 struct OutboxTasks {
-    outboxes: BTreeMap<(NodeId, Uuid), Arc<Outbox>>,
+    outboxes: BTreeMap<(NodeId, Uuid, Channel), Arc<Outbox>>,
     tasks: JoinSet<()>,
     is_stopped: bool,
 }
@@ -43,6 +43,7 @@ struct OutboxTasks {
 pub(super) struct Outbox {
     pub(super) node: NodeId,
     directory: Uuid,
+    channel: Channel,
     /// Lock order: nothing else is locked while it is held.
     queues: Mutex<Queues>,
     wake: Notify,
@@ -73,23 +74,29 @@ impl Outboxes {
         cluster: &Arc<Cluster>,
         node: NodeId,
         directory: Uuid,
+        group: u64,
     ) -> Option<Arc<Outbox>> {
-        connection(cluster, node, directory)?;
+        let channel = cluster.endpoint().channel_of(group);
+        connection(cluster, node, directory, channel)?;
         let all = &mut *self.0.lock();
         if all.is_stopped {
             return None;
         }
-        let outbox = all.outboxes.entry((node, directory)).or_insert_with(|| {
-            let outbox = Arc::new(Outbox {
-                node,
-                directory,
-                queues: Mutex::default(),
-                wake: Notify::new(),
+        let outbox = all
+            .outboxes
+            .entry((node, directory, channel))
+            .or_insert_with(|| {
+                let outbox = Arc::new(Outbox {
+                    node,
+                    directory,
+                    channel,
+                    queues: Mutex::default(),
+                    wake: Notify::new(),
+                });
+                let sending = Arc::clone(&outbox).run(Arc::downgrade(cluster));
+                all.tasks.spawn_on(sending, cluster.main_runtime());
+                outbox
             });
-            let sending = Arc::clone(&outbox).run(Arc::downgrade(cluster));
-            all.tasks.spawn_on(sending, cluster.main_runtime());
-            outbox
-        });
         Some(Arc::clone(outbox))
     }
 
@@ -121,10 +128,13 @@ impl Outboxes {
     }
 }
 
-fn connection(cluster: &Cluster, node: NodeId, directory: Uuid) -> Option<Arc<PeerConnection>> {
-    let link = cluster
-        .endpoint()
-        .connection_to(node, directory, Channel::Data);
+fn connection(
+    cluster: &Cluster,
+    node: NodeId,
+    directory: Uuid,
+    channel: Channel,
+) -> Option<Arc<PeerConnection>> {
+    let link = cluster.endpoint().connection_to(node, directory, channel);
     link.filter(|it| it.remote().is_some())
 }
 
@@ -200,7 +210,7 @@ impl Outbox {
             groups.extend(group.add_to(&mut bundle, self));
         }
         groups.first()?;
-        let link = connection(&cluster, self.node, self.directory);
+        let link = connection(&cluster, self.node, self.directory, self.channel);
         let (sent_at, timeout) = (
             cluster.clock().boottime(),
             cluster.delays().at_least(RESPONSE_TIMEOUT),

@@ -3,6 +3,7 @@
 //! - [`wire`]: the encoding of requests and responses;
 //! - [`network`]: the client that openraft calls;
 //! - [`commit_delay`]: when a request that only carries a commit index is sent;
+//! - [`route`]: which connection a request takes;
 //! - [`shorten`]: append requests that cannot be sent whole;
 //! - [`detached`]: heartbeats to a slow follower;
 //! - [`service`]: the handling of requests from other brokers.
@@ -13,6 +14,7 @@ mod detached;
 pub(crate) mod fuzzing;
 mod network;
 mod retry;
+mod route;
 mod service;
 mod shorten;
 mod wire;

@@ -27,8 +27,10 @@ use uuid::Uuid;
 use super::commit_delay::delay_commits;
 use super::detached::DetachedHeartbeats;
 use super::retry::RetryDelays;
+use super::route::{IsBulk, StreamRoute};
 use super::shorten::shorten_requests;
 use super::wire::{self, AppendResponse, PeerVoteRequest};
+use crate::entry::Payload;
 use crate::gaps::end_of;
 use crate::lease::LeaseTracker;
 use crate::peer_delays::PeerDelays;
@@ -88,8 +90,10 @@ impl RaftPeerClient {
         throttle: Option<ReplicationThrottle>,
         retries: RetryDelays,
     ) -> RaftPeerClient {
+        let group = state.log.identity().group_id;
+        let channel = endpoint.as_ref().map(|it| it.channel_of(group));
         RaftPeerClient {
-            group: state.log.identity().group_id,
+            group,
             endpoint,
             throttle,
             lease_tracker: Arc::clone(&state.lease_tracker),
@@ -101,7 +105,7 @@ impl RaftPeerClient {
             delays: Arc::clone(&state.delays),
             target: NodeId::NONE,
             directory: DirectoryId::default(),
-            channel: Channel::Data,
+            channel: channel.unwrap_or(Channel::Data(0)),
             detached: None,
         }
     }
@@ -265,6 +269,29 @@ impl RaftPeerClient {
         }
         let response = link.send(PeerRequestKind::Append, self.group, body).await;
         Ok((sent, response.map_err(|error| unreachable(&error))?))
+    }
+
+    /// Like [`Self::send_append`], on the connection that suits the request.
+    async fn send_in_stream(
+        &self,
+        route: StreamRoute,
+        request: AppendEntriesRequest<TypeConfig>,
+        is_first: bool,
+    ) -> Rpc<(InFlightAppend, PeerResponseFuture, IsBulk)> {
+        let frames = request.entries.iter().map(|it| match &it.payload {
+            Payload::Frame(frame) if !self.target.is_witness() => frame.size_bytes(),
+            _ => 0,
+        });
+        let first = request.entries.first().zip(self.state.upgrade());
+        let is_recent = first.is_some_and(|(it, state)| state.log.is_recent(it.id().index));
+        let is_bulk = route.choose(frames.sum(), is_recent).await;
+        let link = self.link(if *is_bulk {
+            Channel::Bulk
+        } else {
+            self.channel
+        })?;
+        let (sent, response) = self.send_append(&link, request, is_first).await?;
+        Ok((sent, response, is_bulk))
     }
 
     fn is_for_learner(&self) -> bool {
@@ -481,16 +508,16 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             );
             return std::future::ready(Ok(heartbeats.boxed())).boxed();
         }
-        let (link, network) = (self.link(self.channel), &*self);
+        let (route, network) = (StreamRoute::default(), &*self);
         let input = input.map(|it| network.without_known_entries(it));
         let requests = delay_commits(shorten_requests(input)).enumerate();
         let sent = requests.then(move |(number, request)| {
-            let link = link.clone();
-            async move { network.send_append(&*link?, request, number == 0).await }
+            // Boxed, because the stream of an idle follower would otherwise keep the room for it.
+            Box::pin(network.send_in_stream(route.clone(), request, number == 0))
         });
         let responses = sent
             .map(|sent| async {
-                let (sent, response) = sent?;
+                let (sent, response, _route) = sent?;
                 sent.wait_for_response(response).await
             })
             .buffered(IN_FLIGHT_MAX)
@@ -533,7 +560,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let body = wire::encode_snapshot_request(&vote, &snapshot.snapshot);
         let sending = async {
-            let (link, kind) = (self.link(Channel::Data)?, PeerRequestKind::Snapshot);
+            let (link, kind) = (self.link(Channel::Bulk)?, PeerRequestKind::Snapshot);
             let response = link.request_in_pieces(kind, self.group, body, DATA_TIMEOUT);
             response.await.map_err(|error| unreachable(&error))
         };

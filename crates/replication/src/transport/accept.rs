@@ -28,8 +28,8 @@ use super::{discovery, operator};
 
 /// How long to wait after the operating system could not accept a connection.
 const ACCEPT_REST: Duration = Duration::from_millis(100);
-/// Simultaneous incoming connections. Each broker has two.
-const INBOUND_MAX: usize = 1024;
+/// Simultaneous incoming connections. Each broker has between three and ten.
+const INBOUND_MAX: usize = 4096;
 /// Simultaneous handshakes.
 const HANDSHAKES_MAX: usize = 256;
 
@@ -111,7 +111,7 @@ impl Endpoint {
             endpoint.relay(stream.into_socket(), target).await
         };
         let served = match channel {
-            Channel::Data | Channel::Client => serving.await,
+            Channel::Data(_) | Channel::Bulk | Channel::Client => serving.await,
             Channel::Control => {
                 let runtime = &self.options.control_runtime;
                 AbortOnDrop(runtime.spawn(serving)).join().await

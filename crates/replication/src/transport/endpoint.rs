@@ -6,6 +6,7 @@ use std::{fmt, io};
 
 use ottla_platform::planted::PlantedBug;
 use ottla_platform::seed::{HashMap, Random};
+use ottla_platform::work::lane_of;
 use ottla_protocol::types::NodeId;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
@@ -39,6 +40,8 @@ pub struct EndpointOptions {
     pub delays: Arc<PeerDelays>,
     /// Largest body of a request or response.
     pub frame_bytes_max: usize,
+    /// The number of data connections to each peer.
+    pub lanes: usize,
     /// Runs the connections of [`Channel::Control`], so that work on data does not delay them.
     pub control_runtime: Handle,
 }
@@ -164,7 +167,7 @@ impl Endpoint {
         let mut before = std::mem::take(&mut *links);
         let others = peers.into_iter().filter(|peer| peer.node != self.me().node);
         for (peer, channel) in
-            others.flat_map(|peer| Channel::ALL.map(|channel| (peer.clone(), channel)))
+            others.flat_map(|peer| self.channels().map(move |channel| (peer.clone(), channel)))
         {
             let key = (peer.node, channel);
             let kept = before.remove(&key).filter(|(known, _)| *known == peer);
@@ -194,7 +197,7 @@ impl Endpoint {
         let (link, driver) = PeerConnection::new(self.target(peer, channel));
         match channel {
             Channel::Control => drop(self.options.control_runtime.spawn(driver)),
-            Channel::Data | Channel::Client => drop(tokio::spawn(driver)),
+            Channel::Data(_) | Channel::Bulk | Channel::Client => drop(tokio::spawn(driver)),
         }
         Arc::new(link)
     }
@@ -216,6 +219,30 @@ impl Endpoint {
     /// Sets who gets the accepted connections of [`Channel::Client`]; without one they are closed.
     pub(crate) fn set_client_streams(&self, handler: Option<Box<dyn ClientStreamHandler>>) {
         *self.client_streams.write() = handler;
+    }
+
+    /// Those that are kept open to each peer.
+    pub(crate) fn channels(&self) -> impl Iterator<Item = Channel> + use<> {
+        self.data_channels().chain([Channel::Control])
+    }
+
+    /// The same without the channel of the heartbeats.
+    pub(crate) fn data_channels(&self) -> impl Iterator<Item = Channel> + use<> {
+        (0..self.lanes()).map(Channel::Data).chain([Channel::Bulk])
+    }
+
+    pub(crate) fn lanes(&self) -> usize {
+        self.options.lanes
+    }
+
+    /// The channel for the entries of a group whose replica keeps up.
+    pub(crate) fn channel_of(&self, group: u64) -> Channel {
+        Channel::Data(lane_of(group, self.lanes()))
+    }
+
+    pub(crate) fn connections_of(&self, node: NodeId) -> impl Iterator<Item = Arc<PeerConnection>> {
+        self.channels()
+            .filter_map(move |it| self.connection(node, it))
     }
 
     /// The connection to a peer.
@@ -262,27 +289,21 @@ impl Endpoint {
 
     /// A peer has connected, so it is probably worth connecting to.
     pub(super) fn reconnect_now(&self, node: NodeId) {
-        let links = Channel::ALL.map(|channel| self.connection(node, channel));
-        links.iter().flatten().for_each(|it| it.reconnect_now());
+        self.connections_of(node).for_each(|it| it.reconnect_now());
     }
 
     /// Closes all connections to a peer that does not respond any more. They are reopened.
     pub fn reset(&self, node: NodeId) {
-        for channel in Channel::ALL {
-            if let Some(link) = self.connection(node, channel) {
-                link.reset();
-            }
-        }
+        self.connections_of(node).for_each(|it| it.reset());
     }
 
     /// A peer has shown that it runs as this incarnation: closes connections to an older one, whose end was
     /// never received.
     pub(crate) fn reset_older_incarnations(&self, node: NodeId, incarnation: Uuid) {
-        for channel in Channel::ALL {
-            if let Some(link) = self.connection(node, channel)
-                && link
-                    .remote()
-                    .is_some_and(|it| it.incarnation != incarnation)
+        for link in self.connections_of(node) {
+            if link
+                .remote()
+                .is_some_and(|it| it.incarnation != incarnation)
             {
                 link.reset();
             }

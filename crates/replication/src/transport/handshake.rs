@@ -105,17 +105,14 @@ pub struct RemoteBroker {
 /// The purpose of a connection. Large frames on one channel do not delay the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Channel {
-    /// Entries and snapshots.
-    Data,
+    /// The entries of the groups in this lane. The receiver does not learn the lane.
+    Data(usize),
+    /// Snapshots, and the entries for replicas that are far behind. The receiver takes it for a data connection.
+    Bulk,
     /// Votes, heartbeats, and requests about metadata.
     Control,
     /// The Kafka requests of one client that the other broker acts for.
     Client,
-}
-
-impl Channel {
-    /// Those that are kept open to each peer.
-    pub const ALL: [Channel; 2] = [Channel::Data, Channel::Control];
 }
 
 /// The result of the handshake, as sent by the broker that accepted the connection.
@@ -182,7 +179,7 @@ impl HandshakeRequest {
         let mut body = BytesMut::new();
         body.put_slice(&MAGIC);
         body.put_u8(match self.channel {
-            Channel::Data => 0,
+            Channel::Data(_) | Channel::Bulk => 0,
             Channel::Control => 1,
             Channel::Client => 2,
         });
@@ -195,7 +192,7 @@ impl HandshakeRequest {
     pub(super) fn decode(mut from: &[u8]) -> Option<HandshakeRequest> {
         check_magic(&mut from)?;
         let channel = match from.try_get_u8().ok()? {
-            0 => Channel::Data,
+            0 => Channel::Data(0),
             1 => Channel::Control,
             2 => Channel::Client,
             _ => return None,
@@ -325,7 +322,7 @@ mod tests {
         let me = identity("ours", 2);
         let judge = |cluster, from, to| {
             let from = identity(cluster, from);
-            let channel = Channel::Data;
+            let channel = Channel::Data(0);
             let to = NodeId(to);
             HandshakeRequest { channel, to, from }.check_receiver(&me)
         };

@@ -109,7 +109,9 @@ impl InboundConnection {
 
     fn active_bytes_max(&self, service: &dyn PeerRequestHandler) -> usize {
         match self.channel {
-            Channel::Data => service.active_bytes_max().min(ACTIVE_REQUEST_BYTES_MAX),
+            Channel::Data(_) | Channel::Bulk => {
+                service.active_bytes_max().min(ACTIVE_REQUEST_BYTES_MAX)
+            }
             Channel::Control | Channel::Client => ACTIVE_REQUEST_BYTES_MAX,
         }
     }

@@ -21,6 +21,9 @@ pub(super) const QUEUED_REQUESTS_MAX: usize = 1024;
 pub(super) const WRITE_BATCH: usize = 64;
 /// Requests of one connection that are being handled.
 pub(super) const ACTIVE_REQUESTS_MAX: usize = 1024;
+/// Requests of one kind that a broker passes on to another one, and whose responses wait for a commit. All of them together stay
+/// below that limit, so that they cannot keep heartbeats from being read.
+pub(super) const FORWARDED_REQUESTS_MAX: usize = 256;
 /// Bytes of the requests of one connection that are being handled; a single larger one is handled alone.
 pub(super) const ACTIVE_REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Bytes of the requests on one connection that are not answered yet; a single larger one is sent alone.

@@ -26,8 +26,9 @@ use super::gather::gather;
 use super::handshake::{Channel, RemoteBroker};
 use super::inbound::{IncomingRequest, PeerRequestHandler};
 use super::limits::{
-    PEER_RESPONSE_TIMEOUT, PIECE_BYTES, PIECED_REQUEST_BYTES_MAX, QUEUED_REQUESTS_MAX,
-    RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX, UNANSWERED_BYTES_MAX, WRITE_BATCH,
+    FORWARDED_REQUESTS_MAX, PEER_RESPONSE_TIMEOUT, PIECE_BYTES, PIECED_REQUEST_BYTES_MAX,
+    QUEUED_REQUESTS_MAX, RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX, UNANSWERED_BYTES_MAX,
+    WRITE_BATCH,
 };
 use super::pieces;
 use crate::peer_delays::PeerDelays;
@@ -62,6 +63,8 @@ pub struct PeerConnection {
     frame_bytes_max: usize,
     /// Held while the pieces of a request are sent.
     pieces_turn: tokio::sync::Mutex<()>,
+    /// For requests about the metadata, and about transactions.
+    forwarding_turns: [Semaphore; 2],
     /// Whether a request that was too large has been logged.
     has_warned_of_size: AtomicBool,
 }
@@ -141,6 +144,7 @@ impl PeerConnection {
             reconnect_requested: Arc::default(),
             frame_bytes_max,
             pieces_turn: tokio::sync::Mutex::default(),
+            forwarding_turns: [(); 2].map(|()| Semaphore::new(FORWARDED_REQUESTS_MAX)),
             has_warned_of_size: AtomicBool::new(false),
         };
         (link, queued, stands)
@@ -190,6 +194,11 @@ impl PeerConnection {
         group: u64,
         body: Vec<Bytes>,
     ) -> Result<Bytes, PeerConnectionError> {
+        let _turn = match kind {
+            PeerRequestKind::Metadata => self.forwarding_turns[0].acquire().await.ok(),
+            PeerRequestKind::Transactions => self.forwarding_turns[1].acquire().await.ok(),
+            _ => None,
+        };
         self.send(kind, group, body).await?.await
     }
 

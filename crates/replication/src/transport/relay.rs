@@ -74,9 +74,9 @@ impl Endpoint {
         self.relay_targets.lock().insert(relay, targets);
     }
 
-    /// Whether both connections to a peer are open, and have no relay.
+    /// Whether all connections to a peer are open, and have no relay.
     pub(crate) fn reaches_directly(&self, node: NodeId) -> bool {
-        Channel::ALL.into_iter().all(|channel| {
+        self.channels().all(|channel| {
             let remote = self.connection(node, channel).and_then(|it| it.remote());
             remote.is_some_and(|it| it.relay.is_none())
         })
@@ -97,13 +97,15 @@ impl Endpoint {
         reaches_target && self.reaches_directly(relay)
     }
 
-    /// Closes the data connection to a peer if one of its relay's links is broken. Heartbeats may take another way.
+    /// Closes a data connection to a peer if one of its relay's links is broken. Heartbeats may take another way.
     pub(crate) fn check_relay(&self, node: NodeId) {
-        if let Some(data) = self.connection(node, Channel::Data)
-            && let Some(relay) = data.remote().and_then(|it| it.relay)
-            && !self.can_relay(relay, node)
-        {
-            data.reset();
+        for channel in self.data_channels() {
+            if let Some(data) = self.connection(node, channel)
+                && let Some(relay) = data.remote().and_then(|it| it.relay)
+                && !self.can_relay(relay, node)
+            {
+                data.reset();
+            }
         }
     }
 

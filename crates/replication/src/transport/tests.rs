@@ -57,6 +57,7 @@ fn endpoint(me: BrokerIdentity) -> Arc<Endpoint> {
         security: Arc::default(),
         delays: Arc::default(),
         frame_bytes_max: 1 << 20,
+        lanes: 1,
         control_runtime: Handle::current(),
     })
 }
@@ -106,7 +107,7 @@ fn dial(
         port,
         directory: directory.map(Uuid::from_u128),
     }]);
-    let link = endpoint.connection(NodeId(peer), Channel::Data).unwrap();
+    let link = endpoint.connection(NodeId(peer), Channel::Data(0)).unwrap();
     (endpoint, link)
 }
 
@@ -147,6 +148,42 @@ async fn requests_arrive_in_order_and_responses_may_overtake() {
     assert_eq!(waiting.await, Ok(Bytes::from_static(b"wait")));
     let rejected = Err(PeerConnectionError::Rejected(PeerError::UnknownGroup));
     assert_eq!(ask(&link, b"refuse").await, rejected);
+}
+
+#[tokio::test]
+async fn twice_as_many_requests_and_bytes_as_the_limits_are_all_answered() {
+    use super::limits::{ACTIVE_REQUESTS_MAX, QUEUED_REQUESTS_MAX, UNANSWERED_BYTES_MAX};
+    let served = RunningEndpoint::start(identity("c", 2), 0).await;
+    let (_endpoint, link) = dial(identity("c", 1), 2, served.port, Some(2));
+    connected(&link).await;
+    let count = 2 * QUEUED_REQUESTS_MAX.max(ACTIVE_REQUESTS_MAX);
+    let body = Bytes::from(vec![7; 2 * UNANSWERED_BYTES_MAX / count]);
+    let asked = (0..count).map(|_| link.request(PeerRequestKind::Append, 1, vec![body.clone()]));
+    let responses = futures::future::join_all(asked).await;
+    assert!(responses.iter().all(|it| it.as_ref() == Ok(&body)));
+}
+
+#[tokio::test]
+async fn forwarded_requests_that_wait_leave_room_for_heartbeats() {
+    use super::limits::{ACTIVE_REQUESTS_MAX, FORWARDED_REQUESTS_MAX};
+    let served = RunningEndpoint::start(identity("c", 2), 0).await;
+    let (_endpoint, link) = dial(identity("c", 1), 2, served.port, Some(2));
+    connected(&link).await;
+    let kinds = [PeerRequestKind::Metadata, PeerRequestKind::Transactions];
+    let kinds = kinds.into_iter().cycle().take(2 * ACTIVE_REQUESTS_MAX);
+    let asked = kinds.map(|it| link.request(it, 0, vec![Bytes::from_static(b"wait")]));
+    let overtaking = async {
+        while served.echo.asked.lock().len() < 2 * FORWARDED_REQUESTS_MAX {
+            ask(&link, b"before").await.unwrap();
+        }
+        for _ in 0..100 {
+            ask(&link, b"heartbeat").await.unwrap();
+        }
+    };
+    tokio::select! {
+        _ = futures::future::join_all(asked) => panic!("nobody has released them"),
+        () = overtaking => {}
+    }
 }
 
 #[tokio::test]
@@ -266,10 +303,10 @@ async fn connections_to_unchanged_peers_are_kept_and_others_closed() {
     let (endpoint, link) = dial(identity("c", 1), 2, served.port, None);
     connected(&link).await;
     endpoint.set_peers(endpoint.peers().into_values());
-    let kept = endpoint.connection(NodeId(2), Channel::Data).unwrap();
+    let kept = endpoint.connection(NodeId(2), Channel::Data(0)).unwrap();
     assert!(Arc::ptr_eq(&link, &kept));
     endpoint.set_peers([]);
-    assert!(endpoint.connection(NodeId(2), Channel::Data).is_none());
+    assert!(endpoint.connection(NodeId(2), Channel::Data(0)).is_none());
 }
 
 /// Broker 1 knows broker 2 by the log directory 9, at epoch 10. Broker 3 knows it by the directory 2, at `epoch`.

@@ -133,6 +133,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000".to_owned(),
         flush.to_owned(),
         format!("ottla.wal.bytes={}", swarm.wal_bytes),
+        format!("ottla.worker.threads={}", swarm.worker_threads),
     ];
     set.extend(swarm.metadata_settings.iter().map(|it| (*it).to_owned()));
     if swarm.faults.contains(&InjectedFault::BitRot) {

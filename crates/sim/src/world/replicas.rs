@@ -185,6 +185,7 @@ pub(super) fn open_directory(disk: &SimDisk) -> Result<LogDir, Box<dyn Error>> {
     let options = LogDirOptions {
         clock: Arc::new(SimClock::default()),
         io_driver: IoDriver::Manual,
+        writers: 1,
         open_files_max: 100,
         mapped_files_max: 0,
         reserve_bytes: 0,

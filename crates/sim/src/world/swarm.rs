@@ -123,6 +123,8 @@ pub(super) struct RunConfig {
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
     pub(super) wal_bytes: u64,
+    /// It decides the number of writers and of connections between brokers, although the simulator has one thread.
+    pub(super) worker_threads: u64,
     /// A memory budget that is far below what the setting allows, so that the few clients of a run use it up.
     pub(super) memory_budget_bytes: Option<usize>,
     /// The brokers' settings for the metadata log.
@@ -201,6 +203,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            worker_threads: worker_threads(seed),
             memory_budget_bytes: memory_budget_bytes(seed),
             metadata_settings: metadata_settings(seed),
             bankers: match random.below(3) {
@@ -277,6 +280,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            worker_threads: worker_threads(seed),
             memory_budget_bytes: None,
             metadata_settings: metadata_settings(seed),
         }
@@ -415,6 +419,11 @@ impl RunConfig {
 /// A small write-ahead log is often full, and the files of a large one are checkpointed because of their age.
 fn wal_bytes(seed: u64) -> u64 {
     [0, 32 << 10, 128 << 10, 1 << 20][Random::new(mix(seed ^ 17)).below(4) as usize]
+}
+
+/// A third of the runs have two or three lanes.
+fn worker_threads(seed: u64) -> u64 {
+    [1, 1, 1, 1, 4, 6][Random::new(mix(seed ^ 127)).below(6) as usize]
 }
 
 /// In a quarter of the runs, each part of the budget holds one batch or a few.

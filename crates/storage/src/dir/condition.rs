@@ -97,7 +97,7 @@ impl DirShared {
         }
         let now = self.clock.monotonic();
         let waiting = [
-            self.writer.waiting_since(),
+            self.writers.waiting_since(),
             self.flusher.waiting_since(),
             self.syncers.waiting_since(),
             self.wal.waiting_since(),

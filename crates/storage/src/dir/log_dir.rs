@@ -52,7 +52,7 @@ struct Owner {
 
 #[derive(Default)]
 struct Workers {
-    writer: Option<Worker>,
+    writers: Vec<Worker>,
     flusher: Option<Worker>,
     syncers: Vec<Worker>,
     wal_writers: Vec<Worker>,
@@ -140,8 +140,6 @@ impl LogDir {
             Worker::start(name, Arc::clone(notifier), move || round(&shared)).map(Some)
         };
         let (shared, mut workers) = (&self.shared, self.owner.workers.lock());
-        workers.writer = start("log-writer", &shared.writer.notifier, writer::run_worker)?;
-        workers.flusher = start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
         let start_all =
             |name, notifiers: &[Arc<Notifier>], round: fn(&DirShared, usize) -> WorkerAction| {
                 let start = |(number, notifier)| {
@@ -154,6 +152,12 @@ impl LogDir {
                     .map(start)
                     .collect::<io::Result<_>>()
             };
+        workers.writers = start_all(
+            "log-writer",
+            &shared.writers.notifiers(),
+            writer::run_worker,
+        )?;
+        workers.flusher = start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
         shared.syncers.start();
         workers.syncers = start_all("log-syncer", &shared.syncers.notifiers, syncers::run_worker)?;
         if shared.wal.is_enabled() {
@@ -289,7 +293,7 @@ impl LogDir {
         let volume = self.volume().ok();
         *shared.volume.lock() = volume;
         shared.sync_closed()?;
-        let logs = shared.open_logs();
+        let logs = shared.logs_to_maintain();
         for log in &logs {
             if let Some(saved) = log.maintain() {
                 shared.journal.lock().update(saved);
@@ -336,27 +340,24 @@ impl LogDir {
 
     /// An open log. Its owner cannot reopen it while this handle exists.
     pub fn log(&self, identity: PartitionIdentity) -> Option<Log> {
-        let shared = match self.shared.logs.lock().get(&identity)? {
-            LogSlot::Open(log) => log.upgrade()?,
-            LogSlot::Opening | LogSlot::Closed => return None,
-        };
         Some(Log {
-            shared,
+            shared: self.shared.open_log(identity)?,
             _dir: self.clone(),
         })
     }
 
     pub fn stats(&self) -> LogDirStats {
-        let logs = self.shared.open_logs();
-        let producers = logs
-            .iter()
-            .map(|log| log.inner.lock().derived.producers.len());
-        let most_producers = producers.max().unwrap_or_default();
+        let producers = self.shared.producer_counts();
+        let most_producers = producers.keys().copied().max().unwrap_or_default();
         let delay = self.shared.background_pace.lock().total_delay();
         let (evicted, wal) = (self.shared.open_files.evicted(), self.shared.wal.stats());
-        self.shared
-            .counters
-            .read(logs.len(), most_producers, evicted, delay, wal)
+        self.shared.counters.read(
+            producers.values().sum(),
+            most_producers,
+            evicted,
+            delay,
+            wal,
+        )
     }
 
     /// Ends the threads, and removes the write-ahead log after a last checkpoint. If every log was closed, marks the directory as cleanly shut down, which
@@ -407,8 +408,8 @@ impl Owner {
         self.shared.wal.stop();
         join(workers.checkpointer);
         workers.wal_writers.into_iter().map(Some).for_each(join);
-        self.shared.writer.stop();
-        join(workers.writer);
+        self.shared.writers.stop();
+        workers.writers.into_iter().map(Some).for_each(join);
         self.shared.syncers.stop();
         workers.syncers.into_iter().map(Some).for_each(join);
         self.shared.flusher.stop();

@@ -2,11 +2,12 @@
 //! the threads that write and sync.
 //!
 //! In reading order: identity, options and counters, the directory, names of its directories, its
-//! shared state, its free space, the memory of producers, the state journal, queues, writer, flusher, how several files are synced, syncs
+//! shared state, its free space, the logs that are in use, the memory of producers, the state journal, queues, writer, flusher, how several files are synced, syncs
 //! shared by blocking calls, delayed deletion, stray partition directories; the directories of a
 //! broker, the list of them that it keeps, and the copies of logs that move between them; the
 //! condition of a disk, the record of a failure, opening the further directories, and offline ones.
 
+mod activity;
 mod background_pace;
 mod condition;
 mod failure_record;

@@ -36,6 +36,7 @@ impl LogDir {
         let options = LogDirOptions {
             clock: Arc::clone(&first.shared.clock),
             io_driver: IoDriver::Manual,
+            writers: 1,
             open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,

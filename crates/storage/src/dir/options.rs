@@ -13,7 +13,7 @@ use crate::wal::{WalOptions, WalStats};
 /// Which threads write and sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IoDriver {
-    /// The directory's own threads: a writer, a flusher, syncers, and those of the write-ahead log.
+    /// The directory's own threads: writers, a flusher, syncers, and those of the write-ahead log.
     #[default]
     Workers,
     /// The caller, with [`LogDir::turn`](crate::LogDir::run_pending): for simulations, where the order of
@@ -30,6 +30,8 @@ pub struct LogDirOptions {
     /// Clock for creation times, delayed deletion and timers.
     pub clock: Arc<dyn Clock>,
     pub io_driver: IoDriver,
+    /// The number of threads over which the writes of the logs are spread.
+    pub writers: usize,
     /// Maximum number of open segment and index files, apart from those that are in use or wait for a sync.
     pub open_files_max: usize,
     /// Maximum number of mapped segments; beyond it the least recently used are unmapped. 0: never

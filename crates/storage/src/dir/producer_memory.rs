@@ -11,27 +11,26 @@ const ENTRY_BYTES: usize = 200;
 impl LogDir {
     /// The estimated memory of the producer state.
     pub fn producer_memory_bytes(&self) -> usize {
-        let logs = self.shared.open_logs();
-        let counts = logs
-            .iter()
-            .map(|it| it.inner.lock().derived.producers.len());
-        counts.sum::<usize>() * ENTRY_BYTES
+        let counts = self.shared.producer_counts();
+        counts.iter().map(|(each, logs)| each * logs).sum::<usize>() * ENTRY_BYTES
     }
 
     /// Evicts idle producers if their state takes more memory than this. Returns their number. Blocks.
     pub fn limit_producer_memory(&self, bytes_max: usize) -> usize {
-        let logs = self.shared.open_logs();
-        let counts = logs
-            .iter()
-            .map(|it| it.inner.lock().derived.producers.len());
+        if self.producer_memory_bytes() <= bytes_max {
+            return 0;
+        }
+        let counts = self.shared.producer_counts().into_iter();
+        let counts = counts.flat_map(|(each, logs)| std::iter::repeat_n(each, logs));
         let Some(kept_max) = kept_per_log(counts.collect(), bytes_max / ENTRY_BYTES) else {
             return 0;
         };
         let mut evicted = 0;
-        for log in logs {
+        for log in self.shared.open_logs() {
             let producers = &mut log.inner.lock().derived.producers;
             if producers.len() > kept_max {
                 evicted += producers.evict(producers.len() - kept_max);
+                log.wake();
             }
         }
         self.shared.counters.record_evicted_producers(evicted);

@@ -20,6 +20,7 @@ use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
 use super::DirectoryMeta;
+use super::activity::LogActivity;
 use super::background_pace::BackgroundPace;
 use super::condition::SlowFlushes;
 use super::group_sync::GroupSync;
@@ -33,7 +34,8 @@ use crate::log::LogShared;
 use crate::segment::{MappingCache, OpenFileCache, SegmentFiles};
 use crate::wal::{Wal, checkpoint, rounds};
 use crate::write_path::{
-    Gathering, InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, syncers, writer,
+    Gathering, InlineWriteBackoff, Syncers, WorkQueue, WriterQueues, flusher, sync_written,
+    syncers, writer,
 };
 
 /// Files and directories that were written to and not yet synced.
@@ -76,12 +78,13 @@ pub(crate) struct DirShared {
     pub(super) lost_write_warning: Once,
     pub(crate) sync_choice: SyncStrategy,
     pub(crate) logs: Mutex<BTreeMap<PartitionIdentity, LogSlot>>,
+    pub(crate) activity: LogActivity,
     /// Held while a log is opened after a lack of file descriptors; taken before all other locks.
     pub(crate) descriptor_shortage_lock: Mutex<()>,
     /// Held while a caller writes and flushes in place of the threads.
     pub(crate) manual_run_lock: Mutex<()>,
     pub(crate) inline_writes: InlineWriteBackoff,
-    pub(crate) writer: WorkQueue,
+    pub(crate) writers: WriterQueues,
     pub(crate) flusher: WorkQueue,
     pub(crate) syncers: Syncers,
     /// The bytes of all submissions that have not been called back.
@@ -144,10 +147,11 @@ impl DirShared {
             lost_write_warning: Once::new(),
             sync_choice: SyncStrategy::default(),
             logs: Mutex::default(),
+            activity: LogActivity::default(),
             descriptor_shortage_lock: Mutex::default(),
             manual_run_lock: Mutex::default(),
             inline_writes: InlineWriteBackoff::default(),
-            writer: WorkQueue::default(),
+            writers: WriterQueues::new(options.writers),
             flusher: WorkQueue::default(),
             syncers: Syncers::default(),
             backlog_bytes: AtomicU64::new(0),
@@ -197,6 +201,13 @@ impl DirShared {
     pub(crate) fn segment_files(&self, directory: Arc<Path>, base_offset: Offset) -> SegmentFiles {
         let (disk, open_files) = (Arc::clone(&self.disk), Arc::clone(&self.open_files));
         SegmentFiles::new(disk, open_files, directory, base_offset)
+    }
+
+    pub(crate) fn open_log(&self, identity: PartitionIdentity) -> Option<Arc<LogShared>> {
+        match self.logs.lock().get(&identity)? {
+            LogSlot::Open(log) => log.upgrade(),
+            LogSlot::Opening | LogSlot::Closed => None,
+        }
     }
 
     pub(crate) fn open_logs(&self) -> Vec<Arc<LogShared>> {

@@ -156,7 +156,7 @@ impl DirShared {
 
     /// Whether a write has failed for lack of space, and waits.
     fn lacks_space(&self) -> bool {
-        self.writer.lacks_space() || self.flusher.lacks_space() || self.wal.lacks_space()
+        self.writers.lacks_space() || self.flusher.lacks_space() || self.wal.lacks_space()
     }
 
     /// Reads the free space, and logs when the directory becomes full or has space again. Returns the free space.
@@ -237,7 +237,7 @@ impl DirShared {
         let is_needed = self.check_space()? < SpaceUse::Internal.kept_bytes(self.reserve_bytes);
         if is_needed && remove_spare(&*self.disk, &self.path, SPARE_WHILE_RUNNING)? {
             self.has_spare_files.store(false, Ordering::Relaxed);
-            self.writer.notify();
+            self.writers.notify();
             self.flusher.notify();
         }
         self.create_spare_files()

@@ -2,7 +2,7 @@
 //!
 //! `clean.end` contains the state at the end of the log. It is valid only in the generation of the
 //! directory in which it was written; a generation ends when the directory is not shut down
-//! cleanly. An envelope (see [`crate::codec`]) with magic `OTCE` and version 1; the body,
+//! cleanly. A log that has not changed since it was opened keeps its file. An envelope (see [`crate::codec`]) with magic `OTCE` and version 1; the body,
 //! big-endian:
 //!
 //! | bytes | field |
@@ -16,6 +16,7 @@
 //! | 8 + 8 | bytes since the last entry in `.index` and `.raftindex` |
 //! | 8 | timestamp of the last entry in `.timeindex`, −1 if none |
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use ottla_platform::disk::{Disk, OpenMode};
 use ottla_protocol::Offset;
 
 use super::handle::Log;
-use super::shared::LogShared;
+use super::shared::{LogInner, LogShared};
 use crate::codec::{MalformedData, decode_envelope, encode_envelope, get_option, put_option};
 use crate::dir::{DELETED_DIRECTORY, LogSlot, marked_directory_name, remove_directory};
 use crate::segment::{
@@ -182,40 +183,12 @@ impl Log {
         if was_closed {
             return Ok(());
         }
-        shared.inner.lock().writes.index_write_requested = true;
-        let (mut dirty, saved) = {
-            let mut inner = shared.wait_until_idle()?;
-            let mut dirty = inner.writes.dirty_files().to_vec();
-            // Otherwise the checkpoint has to sync them too.
-            if !inner.writes.depends_on_wal() {
-                inner.writes.take_dirty();
-            }
-            let log_start_offset = inner.log_start_offset;
-            let snapshot = inner.derived.snapshot(log_start_offset);
-            let active = inner.active();
-            if active.len > 0 {
-                let log = active.files.open(SegmentFileKind::Log)?;
-                log.set_len(active.len.into())?;
-                dirty.push(log);
-                dirty.extend(active.files.index_files(active.has_aborted())?);
-            }
-            let path = shared.directory.join(FILE);
-            let end = LogEnd::of(shared.dir.generation, snapshot, active).encode();
-            let file = shared.dir.disk.open(&path, OpenMode::Truncate)?;
-            file.write_all_at(&end, 0)?;
-            dirty.push(file);
-            (dirty, shared.journal_update(&inner))
-        };
-        shared.dir.journal.lock().update(saved);
-        let many = {
-            let mut unsynced = shared.dir.unsynced.lock();
-            unsynced.files.append(&mut dirty);
-            unsynced.directories.push(Arc::clone(&shared.directory));
-            unsynced.files.len() >= UNSYNCED_FILES_MAX
-        };
-        if many {
-            shared.dir.sync_closed()?;
+        if !shared.is_as_opened() {
+            shared.save_end()?;
         }
+        let saved = shared.journal_update(&*shared.wait_until_idle()?);
+        shared.dir.journal.lock().update(saved);
+        shared.end_activity();
         let mut logs = shared.dir.logs.lock();
         logs.insert(shared.identity, LogSlot::Closed);
         Ok(())
@@ -250,12 +223,63 @@ impl Log {
             .directories
             .retain(|directory| *directory != shared.directory);
         drop(unsynced);
+        shared.end_activity();
         dir.logs.lock().remove(&shared.identity);
         Ok(())
     }
 }
 
+/// Tells two encoded ends apart.
+pub(super) fn fingerprint(end: &[u8]) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(end)
+}
+
 impl LogShared {
+    fn encode_end(&self, inner: &mut LogInner) -> bytes::Bytes {
+        let snapshot = inner.derived.snapshot(inner.log_start_offset);
+        LogEnd::of(self.dir.generation, snapshot, inner.active()).encode()
+    }
+
+    /// Whether the log's files are still as a clean shutdown has left them, so that closing need not touch them.
+    fn is_as_opened(&self) -> bool {
+        let mut inner = self.inner.lock();
+        let saved = inner.saved_end;
+        saved.is_some_and(|it| it == fingerprint(&self.encode_end(&mut inner)))
+    }
+
+    /// Writes everything, releases reserved space, and writes `clean.end`.
+    fn save_end(self: &Arc<Self>) -> io::Result<()> {
+        self.inner.lock().writes.index_write_requested = true;
+        let mut inner = self.wait_until_idle()?;
+        let mut dirty = inner.writes.dirty_files().to_vec();
+        // Otherwise the checkpoint has to sync them too.
+        if !inner.writes.depends_on_wal() {
+            inner.writes.take_dirty();
+        }
+        let active = inner.active();
+        if active.len > 0 {
+            let log = active.files.open(SegmentFileKind::Log)?;
+            log.set_len(active.len.into())?;
+            dirty.push(log);
+            dirty.extend(active.files.index_files(active.has_aborted())?);
+        }
+        let path = self.directory.join(FILE);
+        let file = self.dir.disk.open(&path, OpenMode::Truncate)?;
+        file.write_all_at(&self.encode_end(&mut inner), 0)?;
+        dirty.push(file);
+        drop(inner);
+        let many = {
+            let mut unsynced = self.dir.unsynced.lock();
+            unsynced.files.append(&mut dirty);
+            unsynced.directories.push(Arc::clone(&self.directory));
+            unsynced.files.len() >= UNSYNCED_FILES_MAX
+        };
+        if many {
+            self.dir.sync_closed()?;
+        }
+        Ok(())
+    }
+
     /// Renames the log's directory, durably. Returns its new path.
     fn rename_to_deleted(&self) -> io::Result<PathBuf> {
         let (disk, id) = (&*self.dir.disk, self.identity.fingerprint());

@@ -52,6 +52,7 @@ impl Log {
         }
         let mut entries = Vec::new();
         for view in views {
+            self.shared.wake();
             let mut walk = view.seek_index(
                 &self.shared.dir.mappings,
                 range.start.max(view.header.first_index),
@@ -163,6 +164,7 @@ impl Log {
             fits
         };
         for view in views {
+            self.shared.wake();
             let from = start.max(view.header.first_index);
             let mut walk = view.seek_index(&self.shared.dir.mappings, from)?;
             if is_recent {

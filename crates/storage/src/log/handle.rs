@@ -237,17 +237,20 @@ impl Log {
     /// the next vote.
     pub fn confirm_vote(&self) {
         self.shared.inner.lock().vote_may_be_stale = false;
+        self.shared.wake();
     }
 
     /// Sets the committed log id. It is saved some time later, together with the log start offset.
     pub fn save_committed(&self, committed: LogId) {
         self.shared.inner.lock().committed = Some(committed);
+        self.shared.wake();
     }
 
     /// Like [`Log::save_committed`], unless a later id is set already.
     pub fn raise_committed(&self, committed: LogId) {
         let known = &mut self.shared.inner.lock().committed;
         *known = Some(committed).max(*known);
+        self.shared.wake();
     }
 
     /// The committed log id that was set last; after a crash, possibly an older one.
@@ -259,6 +262,7 @@ impl Log {
     /// entries. For a log that is about to be closed.
     pub fn forget_committed(&self) {
         self.shared.inner.lock().committed = None;
+        self.shared.wake();
     }
 
     /// Whether the log accepts nothing any more: it was closed, or a change of its files failed.
@@ -356,6 +360,7 @@ impl Log {
             return;
         }
         inner.log_start_offset = offset;
+        self.shared.wake();
         let kept_from = self.shared.identity.epochs_kept_from(offset);
         inner.derived.epochs.trim_start(kept_from);
         if !inner.remote.list.segments.is_empty() {
@@ -525,7 +530,11 @@ impl LogShared {
     pub(crate) fn expire_producers(&self, now_ms: i64) {
         let mut inner = self.inner.lock();
         let expiration_ms = inner.config.producer_id_expiration_ms;
+        let before = inner.derived.producers.len();
         inner.derived.producers.expire(now_ms, expiration_ms);
+        if inner.derived.producers.len() != before {
+            self.wake();
+        }
     }
 
     /// Closes the log's files; they are reopened when needed.
@@ -556,16 +565,19 @@ impl LogShared {
                 self.queue_flush(&mut inner.writes);
             } else {
                 inner.tail.shrink();
-                inner
-                    .segments
-                    .iter()
-                    .for_each(|segment| segment.files.close_if_idle());
+                inner.writes.shrink();
+                let in_use = inner.segments.iter().filter(|it| !it.files.close_if_idle());
+                if in_use.count() == 0 {
+                    self.fall_asleep(&inner);
+                    return Some(state);
+                }
             }
         } else {
             // The segment before the active one may still wait for a sync.
             let older = inner.segments.iter().rev().skip(2);
-            older.for_each(|segment| segment.files.close_if_idle());
+            older.for_each(|segment| _ = segment.files.close_if_idle());
         }
+        self.wake();
         Some(state)
     }
 }

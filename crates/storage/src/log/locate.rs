@@ -80,6 +80,7 @@ impl LogShared {
         let Some(view) = inner.view_to_read(offset, limits.below)? else {
             return Ok(None);
         };
+        self.wake();
         let in_tail = inner.locate_in_tail(&view, offset, limits);
         let now = self.dir.clock.monotonic();
         let is_recent = inner.recent_writes.contains(offset, now);

@@ -133,11 +133,13 @@ impl Log {
             remote_file_lock: Mutex::new(()),
             rewrite_in_progress: AtomicBool::new(false),
             is_repair_waiting: AtomicBool::new(false),
+            is_awake: AtomicBool::new(false),
             run_sets: Default::default(),
             key_heads_lock: Mutex::new(()),
             job_aborts: Default::default(),
         });
         slot.fill(&log);
+        log.wake();
         let log = Log {
             shared: log,
             _dir: dir.clone(),
@@ -158,6 +160,7 @@ impl LogInner {
         let RecoveredLog {
             segments,
             mut history,
+            saved_end,
             ..
         } = recovered_log;
         let first = segments.first().expect("a log always has a segment").header;
@@ -199,6 +202,7 @@ impl LogInner {
             delivered: None,
             held_from: Offset::MAX,
             key_heads: None,
+            saved_end,
             closed: false,
         }
     }
@@ -274,6 +278,7 @@ fn create(
     Ok(RecoveredLog {
         segments: vec![Segment::new(head, files)],
         history: DerivedState::default(),
+        saved_end: None,
         recovered: RecoveryReport {
             created: true,
             ..RecoveryReport::default()

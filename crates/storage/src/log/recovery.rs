@@ -19,7 +19,7 @@ use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 
 use super::catch_up::mark_lost_frames;
-use super::close::LogEnd;
+use super::close::{LogEnd, fingerprint};
 use super::scan::{position_of, scan};
 use super::scan_start::scan_start;
 use super::swap::REWRITTEN_SUFFIX;
@@ -37,6 +37,8 @@ use crate::{LogIndex, PartitionIdentity, SegmentSnapshot};
 pub(super) struct RecoveredLog {
     pub(super) segments: Vec<Segment>,
     pub(super) history: DerivedState,
+    /// The fingerprint of the end in `clean.end`, if that was used.
+    pub(super) saved_end: Option<u64>,
     pub(super) recovered: RecoveryReport,
 }
 
@@ -141,6 +143,7 @@ impl LogRecovery<'_> {
         let mut found = RecoveredLog {
             segments,
             history,
+            saved_end: None,
             recovered: RecoveryReport {
                 scanned_bytes,
                 torn_bytes,
@@ -318,6 +321,7 @@ impl LogRecovery<'_> {
         Ok(Some(RecoveredLog {
             segments,
             history: DerivedState::from_snapshot(&end.snapshot),
+            saved_end: Some(fingerprint(&end.encode())),
             recovered: RecoveryReport {
                 clean_shutdown: true,
                 ..RecoveryReport::default()
@@ -356,6 +360,7 @@ impl LogRecovery<'_> {
         Ok(RecoveredLog {
             segments: vec![Segment::new(head, files)],
             history: DerivedState::default(),
+            saved_end: None,
             recovered: RecoveryReport {
                 created: damage.is_none(),
                 corruption: damage,

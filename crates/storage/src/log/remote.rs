@@ -120,6 +120,7 @@ impl Log {
             (inner.remote.list.version, inner.log_start_offset) != (list.version, log_start_offset);
         inner.remote.saved_local_start = list.local_start_offset;
         inner.remote.unsaved_after = has_changed.then_some(committed);
+        log.wake();
         Ok(())
     }
 

@@ -53,6 +53,7 @@ impl LogShared {
         let disk = &*self.dir.disk;
         small_file::replace(disk, &self.directory.join(FILE), &snapshot.encode())?;
         disk.sync_dir(&self.directory)?;
+        self.note_change(inner);
         inner
             .segments
             .iter()

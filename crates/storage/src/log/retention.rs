@@ -40,6 +40,22 @@ impl Log {
         self.expired_below(now_ms, high_watermark.min(held_from))
     }
 
+    /// Whether retention, or the purge that follows it, may have work or a warning for this log. Blocks.
+    pub fn needs_retention(&self, now_ms: i64, is_leader: bool) -> bool {
+        let may_purge = {
+            let inner = self.shared.inner.lock();
+            let start = inner.log_start_offset.max(inner.remote.saved_local_start);
+            let headers = inner.segments.iter().map(|it| it.header);
+            let mut passed = headers.take_while(|it| it.base_offset <= start);
+            passed.any(|it| it.first_index > inner.first_index())
+        };
+        may_purge
+            || self.has_remote_work()
+            || is_leader
+                && !(matches!(self.retention_target(now_ms, Offset::MAX), Ok(None))
+                    && matches!(self.timestamp_delaying_retention(now_ms), Ok(None)))
+    }
+
     pub(super) fn expired_below(&self, now_ms: i64, below: Offset) -> io::Result<Option<Offset>> {
         let deletable_end = below.min(self.undelivered_from()?);
         let (segments, list, limits, log_start) = {

@@ -53,6 +53,8 @@ pub(crate) struct LogShared {
     pub(crate) rewrite_in_progress: AtomicBool,
     /// Set if a repair has found that flag set.
     pub(crate) is_repair_waiting: AtomicBool,
+    /// See `dir/activity.rs`.
+    pub(crate) is_awake: AtomicBool,
     pub(crate) run_sets: RunSets,
     /// Held while the key heads are loaded. Taken before the locks of the runs.
     pub(crate) key_heads_lock: Mutex<()>,
@@ -85,6 +87,8 @@ pub(crate) struct LogInner {
     pub(super) held_from: Offset,
     /// Only on a leader that has looked up keys.
     pub(crate) key_heads: Option<Box<KeyHeads>>,
+    /// The fingerprint of the end in `clean.end`, from the opening of the log until its files change.
+    pub(super) saved_end: Option<u64>,
     /// Closed or deleted: the log accepts nothing any more.
     pub(crate) closed: bool,
 }
@@ -113,6 +117,12 @@ impl LogShared {
         }
     }
 
+    /// Call this before the log's segments change.
+    pub(super) fn note_change(&self, inner: &mut LogInner) {
+        inner.saved_end = None;
+        self.wake();
+    }
+
     /// Appends a frame whose position and content were checked.
     pub(crate) fn append(
         &self,
@@ -120,6 +130,7 @@ impl LogShared {
         unwritten: UnwrittenFrame,
         now_ms: i64,
     ) -> Result<EntryMeta, RaftOnlyError> {
+        self.note_change(inner);
         if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms)
             || self.is_too_large_for_disk(inner)
             || self.rolls_for_snapshot(inner, &unwritten.frame)
@@ -169,6 +180,7 @@ impl LogShared {
 
     /// Closes the active segment and begins the next one. Its files are created by the next write.
     pub(crate) fn roll(&self, inner: &mut LogInner, now_ms: i64) {
+        self.note_change(inner);
         let snapshot = inner.derived.snapshot(inner.log_start_offset).encode();
         let files = self.segment_files(inner.derived.next_offset);
         let closed = inner.active();

@@ -121,6 +121,7 @@ impl LogShared {
         };
         inner.tail.discard_below(closed.next_index);
         inner.segments.splice(at..at + count, [closed]);
+        self.note_change(inner);
         Ok(())
     }
 }

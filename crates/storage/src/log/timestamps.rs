@@ -204,6 +204,7 @@ impl Log {
         offset: Offset,
     ) -> io::Result<BatchWalk<'a>> {
         let full_len = self.shared.inner.lock().config.segment_bytes.into();
+        self.shared.wake();
         let view = SegmentView::for_offset(segment, full_len, offset);
         let bytes = view.bytes(&self.shared.dir.mappings)?;
         Ok(BatchWalk {

@@ -195,6 +195,7 @@ impl LogShared {
         end: LogIndex,
         cut: io::Result<CutSegment>,
     ) -> io::Result<()> {
+        self.note_change(inner);
         inner.lower_durable_index(end);
         inner.truncating_to = Some(end);
         inner.points.truncate(end);
@@ -295,6 +296,7 @@ impl LogShared {
 
     /// Removes segments that end at or before `id` and are durable, oldest first.
     fn purge(&self, inner: &mut LogInner, id: LogId) -> io::Result<()> {
+        self.note_change(inner);
         if inner.purged.is_none_or(|purged| purged.index < id.index) {
             inner.purged = Some(id);
         }

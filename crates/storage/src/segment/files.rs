@@ -253,12 +253,15 @@ impl SegmentFiles {
         self.handles.retire();
     }
 
-    /// Closes files and mapping unless they were read recently; they are reopened when needed.
-    pub(crate) fn close_if_idle(&self) {
-        if !self.used.swap(false, Ordering::Relaxed) {
+    /// Closes files and mapping unless they were read recently; they are reopened when needed. Returns whether
+    /// they are closed.
+    pub(crate) fn close_if_idle(&self) -> bool {
+        let is_idle = !self.used.swap(false, Ordering::Relaxed);
+        if is_idle {
             self.close();
             self.mapped.lock().take();
         }
+        is_idle
     }
 
     /// Closes the files; they are reopened when needed. Callers that have to sync files hold them

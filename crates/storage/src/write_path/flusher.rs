@@ -23,7 +23,7 @@ use crate::dir::DirShared;
 pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
     let (backlog, is_writing) = (
         dir.backlog_bytes.load(Ordering::Relaxed),
-        dir.writer.waiting_since().is_some(),
+        dir.writers.waiting_since().is_some(),
     );
     let pause = dir
         .gathering
@@ -94,8 +94,8 @@ pub(crate) fn record_round(dir: &DirShared, synced: usize, started: Duration, en
     }
     // files that were synced are no longer held open, so that writes that lacked descriptors can be
     // retried
-    if dir.writer.lacks_space() {
-        dir.writer.notify();
+    if dir.writers.lacks_space() {
+        dir.writers.notify();
     }
 }
 

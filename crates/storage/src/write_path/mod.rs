@@ -36,6 +36,6 @@ pub(crate) use submit::log_closed_error;
 pub(crate) use syncers::Syncers;
 pub(crate) use together::notify_with_others;
 pub use together::submit_together;
-pub(crate) use work_queue::WorkQueue;
+pub(crate) use work_queue::{WorkQueue, WriterQueues};
 pub(crate) use write_work::SegmentRoll;
 pub(crate) use writer::{InlineWriteBackoff, create_segment};

@@ -259,6 +259,12 @@ impl WriteProgress {
         before == next_index && self.is_idle() && self.rolls.is_empty()
     }
 
+    /// Frees the memory that only writes need.
+    pub(crate) fn shrink(&mut self) {
+        self.awaiting_write.shrink_to_fit();
+        self.awaiting_flush.shrink_to_fit();
+    }
+
     /// Whether a worker found no space for something of this log.
     pub(crate) fn is_out_of_space(&self) -> bool {
         [self.writer, self.flusher].contains(&WorkerState::OutOfSpace)

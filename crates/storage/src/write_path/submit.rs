@@ -91,14 +91,14 @@ impl LogShared {
         if inner.writes.writer.request() {
             // The writer would wake up only to wait for this lock.
             drop(inner);
-            self.dir.writer.push(Arc::clone(self));
+            self.dir.writers.push(Arc::clone(self));
         }
     }
 
     /// Adds the log to the writer's queue unless it is there already.
     pub(crate) fn queue_write(self: &Arc<Self>, inner: &mut LogInner) {
         if inner.writes.writer.request() {
-            self.dir.writer.push(Arc::clone(self));
+            self.dir.writers.push(Arc::clone(self));
         }
     }
 
@@ -208,6 +208,7 @@ mod tests {
         let options = LogDirOptions {
             clock: Arc::new(ManualClock::at(1_000)),
             io_driver: IoDriver::Manual,
+            writers: 1,
             open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,

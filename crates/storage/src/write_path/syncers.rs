@@ -158,7 +158,7 @@ fn continue_log(dir: &DirShared, log: &Arc<LogShared>) -> Option<FlushWork> {
     if take(&mut log.inner.lock().writes.is_write_left_to_syncer) {
         let _writing = log.write_lock.lock();
         if write_log(dir, log) {
-            dir.writer.notify();
+            dir.writers.notify();
         }
     }
     let mut inner = log.inner.lock();
@@ -170,7 +170,7 @@ fn continue_log(dir: &DirShared, log: &Arc<LogShared>) -> Option<FlushWork> {
     let is_write_due = take(&mut inner.writes.is_write_left_to_syncer);
     drop(inner);
     if is_write_due {
-        dir.writer.push(Arc::clone(log));
+        dir.writers.push(Arc::clone(log));
     }
     if is_round_due {
         dir.flusher.push(Arc::clone(log));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_platform::clock::Clock;
-use ottla_platform::work::{Notifier, WorkerAction};
+use ottla_platform::work::{Notifier, WorkerAction, lane_of};
 use parking_lot::Mutex;
 
 use super::together::postpone;
@@ -118,5 +118,42 @@ impl WorkQueue {
     pub(crate) fn stop(&self) {
         self.state.lock().stopped = true;
         self.notifier.notify();
+    }
+}
+
+/// The queues of a directory's writers. A log always joins the same one.
+pub(crate) struct WriterQueues(pub(super) Box<[WorkQueue]>);
+
+impl WriterQueues {
+    pub(crate) fn new(count: usize) -> WriterQueues {
+        WriterQueues((0..count.max(1)).map(|_| WorkQueue::default()).collect())
+    }
+
+    pub(super) fn of(&self, log: &LogShared) -> &WorkQueue {
+        &self.0[lane_of(log.identity.group_id, self.0.len())]
+    }
+
+    pub(crate) fn push(&self, log: Arc<LogShared>) {
+        self.of(&log).push(log);
+    }
+
+    pub(crate) fn notifiers(&self) -> Vec<Arc<Notifier>> {
+        self.0.iter().map(|it| Arc::clone(&it.notifier)).collect()
+    }
+
+    pub(crate) fn lacks_space(&self) -> bool {
+        self.0.iter().any(WorkQueue::lacks_space)
+    }
+
+    pub(crate) fn waiting_since(&self) -> Option<Duration> {
+        self.0.iter().filter_map(WorkQueue::waiting_since).min()
+    }
+
+    pub(crate) fn notify(&self) {
+        self.0.iter().for_each(WorkQueue::notify);
+    }
+
+    pub(crate) fn stop(&self) {
+        self.0.iter().for_each(WorkQueue::stop);
     }
 }

@@ -1,4 +1,4 @@
-//! The writer: writes appended frames to files, for all logs of a directory.
+//! The writers: they write appended frames to files. Each log of a directory belongs to one of them.
 //!
 //! The frames of a log become one vectored write per segment, from the buffers in which they were
 //! received. Disk space is allocated in advance in growing steps, so that a full disk is noticed
@@ -19,6 +19,7 @@ use ottla_protocol::records::HEADER_LEN;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 
+use super::work_queue::WorkQueue;
 use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep, WrittenFiles};
 use crate::LogIndex;
 use crate::dir::DirShared;
@@ -86,7 +87,7 @@ pub(crate) fn write_inline(dir: &DirShared, log: &Arc<LogShared>, begun: Duratio
     let lacks_space = write_log(dir, log);
     dir.inline_writes.end(begun, dir.clock.monotonic());
     if lacks_space {
-        dir.writer.notify();
+        dir.writers.notify();
     }
 }
 
@@ -102,30 +103,35 @@ pub(crate) fn write_below(dir: &DirShared, log: &Arc<LogShared>, next_index: Log
     }
     drop(inner);
     if write_log(dir, log) {
-        dir.writer.notify();
+        dir.writers.notify();
     }
 }
 
-/// One iteration of the writer's thread.
-pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
-    write_pending(dir);
-    let lacks_space = dir.writer.lacks_space();
-    dir.writer.next(lacks_space.then_some(RETRY))
+/// One iteration of the thread with this number.
+pub(crate) fn run_worker(dir: &DirShared, number: usize) -> WorkerAction {
+    let queue = &dir.writers.0[number];
+    write_queued(dir, queue);
+    queue.next(queue.lacks_space().then_some(RETRY))
 }
 
-/// Writes the frames of the queued logs. Returns whether there were any.
+/// Does the work of all writers on the caller's thread. Returns whether there was any.
 pub(crate) fn write_pending(dir: &DirShared) -> bool {
-    if dir.writer.lacks_space() {
-        dir.writer.retry();
+    let busy = dir.writers.0.iter().filter(|it| write_queued(dir, it));
+    busy.count() > 0
+}
+
+fn write_queued(dir: &DirShared, queue: &WorkQueue) -> bool {
+    if queue.lacks_space() {
+        queue.retry();
     }
-    let logs = dir.writer.take();
+    let logs = queue.take();
     let any = !logs.is_empty();
     for log in logs {
-        dir.writer.record_progress(dir.clock.monotonic());
+        queue.record_progress(dir.clock.monotonic());
         let _writing = log.write_lock.lock();
         write_log(dir, &log);
     }
-    dir.writer.end_round(&*dir.clock);
+    queue.end_round(&*dir.clock);
     any
 }
 
@@ -153,7 +159,7 @@ pub(super) fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
                 dir.full.store(true, Ordering::Relaxed);
             }
             log.retry_write_later(work);
-            dir.writer.wait_for_space(Arc::clone(log));
+            dir.writers.of(log).wait_for_space(Arc::clone(log));
             return true;
         }
         Err(error) => {
@@ -176,7 +182,19 @@ fn write_frames(dir: &DirShared, work: &WriteFrames, dirty: &mut WrittenFiles) -
     let file = work.files.open(SegmentFileKind::Log)?;
     let start = u64::from(work.position);
     let end = start + u64::from(work.len);
-    reserve(dir, &*file, &work.files, end, work.segment_bytes)?;
+    if work.frames.iter().any(|it| !it.frame.is_raft_only()) {
+        reserve(dir, &*file, &work.files, end, work.segment_bytes)?;
+    } else if end > start.next_multiple_of(BLOCK_BYTES) {
+        // Elections do not make an idle log grow much, so it gets no space in advance.
+        let block_end = end.next_multiple_of(BLOCK_BYTES);
+        reserve(
+            dir,
+            &*file,
+            &work.files,
+            end,
+            work.segment_bytes.min(block_end),
+        )?;
+    }
     let headers = work.frames.iter().map(UnwrittenFrame::header_with_crc);
     let headers: SmallVec<[u8; HEADER_LEN], 8> = headers.map(|header| header.encode()).collect();
     let pairs = headers.iter().zip(&work.frames);

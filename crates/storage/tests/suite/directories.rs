@@ -32,6 +32,7 @@ fn open_set_without(
         let options = LogDirOptions {
             clock: harness.clock.clone(),
             io_driver: IoDriver::Manual,
+            writers: 1,
             open_files_max: 3,
             mapped_files_max: 100,
             reserve_bytes: 0,

@@ -11,6 +11,7 @@ mod faults;
 mod flush;
 mod formats;
 mod gaps;
+mod idle;
 mod memory;
 #[cfg(target_os = "linux")]
 mod page_cache;

@@ -64,6 +64,7 @@ impl StorageHarness {
         let mut options = LogDirOptions {
             clock: clock.clone(),
             io_driver: IoDriver::Manual,
+            writers: 1,
             open_files_max: 3,
             mapped_files_max: 100,
             reserve_bytes: 0,

@@ -24,6 +24,7 @@ pub(crate) fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, L
     let options = LogDirOptions {
         clock: Arc::new(SystemClock::default()),
         io_driver: IoDriver::Workers,
+        writers: 3,
         open_files_max: 3,
         mapped_files_max,
         reserve_bytes: 0,

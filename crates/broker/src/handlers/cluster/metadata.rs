@@ -9,21 +9,24 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::{MetadataView, RequestContext};
+use ottla_broker_state::context::{BrokerContext, ListedTopic, MetadataView, RequestContext};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::{TopicName, is_internal};
-use ottla_network::server::{ResponseAction, TopicUse};
+use ottla_network::server::{ClientPeer, ResponseAction, TopicUse};
 use ottla_protocol::extensions::links::SET_ASIDE_TAG;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use ottla_protocol::messages::{Encodable, MetadataRequest, MetadataResponse, StrBytes};
-use ottla_protocol::response::{Response, frame_response};
+use ottla_protocol::request::RequestHeader;
+use ottla_protocol::response::frame_response;
 use ottla_protocol::{ErrorCode, ErrorCodes, TopicId};
+use parking_lot::Mutex;
 
 use super::cluster_view;
 use crate::handlers::topics::auto_create;
@@ -50,11 +53,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: MetadataRequest) -> Repl
     let query = MetadataQuery::of(call, &request);
     let image = call.metadata_image();
     let (may_create, missing) = query.to_create(call, &image);
-    let is_large = matches!(query.topics, RequestedTopics::All)
-        && image.partition_count() > PARTITIONS_LISTED_INLINE_MAX;
-    // A broker that is cut off sends its clients elsewhere, for which the dispatcher has to see the errors in the response.
-    if is_large && !call.broker.peers.is_cut_off() {
-        return may_create.act_later(list_large_cluster(call, query));
+    if missing.is_empty() && query.partition_count(&image) > PARTITIONS_LISTED_INLINE_MAX {
+        return may_create.act_later(list_many_partitions(call, query));
     } else if missing.is_empty() {
         let (access, response) = respond(call, &query);
         return access.now(response);
@@ -74,59 +74,90 @@ pub(crate) fn handle(call: RequestContext<'_>, request: MetadataRequest) -> Repl
     })
 }
 
-fn list_large_cluster(
+/// A request whose response is built on another thread.
+struct LargeRequest {
+    broker: Arc<BrokerContext>,
+    peer: Arc<ClientPeer>,
+    header: RequestHeader,
+    query: MetadataQuery,
+    work_time: Mutex<Duration>,
+}
+
+impl LargeRequest {
+    /// Does work for which the client's quota is charged.
+    fn work<T>(&self, work: impl FnOnce(RequestContext<'_>, &MetadataQuery) -> T) -> T {
+        let call = RequestContext {
+            broker: &self.broker,
+            peer: &self.peer,
+            header: &self.header,
+        };
+        let started = self.broker.clock.monotonic();
+        let result = work(call, &self.query);
+        *self.work_time.lock() += self.broker.clock.monotonic().saturating_sub(started);
+        result
+    }
+}
+
+fn list_many_partitions(
     call: RequestContext<'_>,
     query: MetadataQuery,
 ) -> impl Future<Output = ResponseAction> + use<> {
-    let request = Arc::new((
-        Arc::clone(call.broker),
-        Arc::clone(call.peer),
-        call.header.clone(),
+    let request = Arc::new(LargeRequest {
+        broker: Arc::clone(call.broker),
+        peer: Arc::clone(call.peer),
+        header: call.header.clone(),
         query,
-    ));
+        work_time: Mutex::default(),
+    });
     let (viewed, built) = (Arc::clone(&request), Arc::clone(&request));
-    let view = move || {
-        let (broker, peer, header, query) = &*viewed;
-        let call = RequestContext {
-            broker,
-            peer,
-            header,
-        };
-        // Without a controller, the connections are sent to different brokers.
-        let is_personal =
-            query.cluster_operations || query.topic_operations || !broker.peers.has_controller();
-        MetadataView {
-            version: call.version(),
-            listener: Arc::clone(&peer.listener),
-            topics: visible_topics(call, &call.metadata_image(), query).1,
-            connection: is_personal.then_some(peer.connection_id),
-        }
-    };
-    let build = move |view: &MetadataView| {
-        let (broker, peer, header, query) = &*built;
-        let (call, image) = (
-            RequestContext {
-                broker,
-                peer,
-                header,
-            },
-            broker.metadata_cache.current(),
-        );
-        let topics = view.topics.iter().map(|it| existing(call, &image, it));
-        let (response, mut body) = (response(call, &image, query, topics.collect()), Vec::new());
-        response.encode(&mut body, view.version).ok()?;
-        body.shrink_to_fit();
-        Response::from(response)
-            .for_each_error(|code| broker.metrics.requests.error(header.api.key.code(), code));
-        Some(body)
-    };
+    let view = move || viewed.work(view_of);
+    let build = move |view: &MetadataView| built.work(|call, query| encode(call, query, view));
     async move {
-        let (broker, _, header, _) = &*request;
-        let memory = &broker.storage.directories.first().memory().responses;
-        let body = broker.clients.all_metadata.get(memory, view, build).await;
-        let frame = body.and_then(|it| frame_response(header, it).ok());
-        frame.map_or(ResponseAction::CloseConnection, ResponseAction::SendEncoded)
+        let memory = &request
+            .broker
+            .storage
+            .directories
+            .first()
+            .memory()
+            .responses;
+        let shared = &request.broker.clients.all_metadata;
+        let action = shared.get(memory, view, build).await.and_then(|it| {
+            Some(ResponseAction::SendBuilt {
+                frame: frame_response(&request.header, it.body).ok()?,
+                summary: MetadataResponse::default()
+                    .with_error_code(it.error_code)
+                    .into(),
+                work_time: *request.work_time.lock(),
+            })
+        });
+        action.unwrap_or(ResponseAction::CloseConnection)
     }
+}
+
+fn view_of(call: RequestContext<'_>, query: &MetadataQuery) -> MetadataView {
+    let image = call.metadata_image();
+    let is_personal = query.cluster_operations || query.topic_operations;
+    MetadataView {
+        version: call.version(),
+        listener: Arc::clone(&call.peer.listener),
+        controller: cluster_view::controller(call, &cluster_view::brokers(call, &image, false)).0,
+        topics: topics(call, &image, query).1,
+        connection: is_personal.then_some(call.peer.connection_id),
+    }
+}
+
+/// Returns the body of the response, and its first error code.
+fn encode(
+    call: RequestContext<'_>,
+    query: &MetadataQuery,
+    view: &MetadataView,
+) -> Option<(Vec<u8>, i16)> {
+    let response = response(call, &call.metadata_image(), query, &view.topics);
+    let (mut body, mut first_error) = (Vec::new(), None);
+    response.encode(&mut body, view.version).ok()?;
+    body.shrink_to_fit();
+    response.for_each_error(|code| first_error = first_error.or(Some(code)));
+    Some((body, first_error.unwrap_or(0)))
 }
 
 /// Null names and topic ids are valid only in versions that have them; each topic needs one of the two.
@@ -189,6 +220,18 @@ impl MetadataQuery {
         }
     }
 
+    /// The number of partitions that the response may list.
+    fn partition_count(&self, image: &MetadataImage) -> usize {
+        let count = |topic: Option<&Arc<TopicImage>>| topic.map_or(1, |it| it.partitions.len());
+        match &self.topics {
+            RequestedTopics::All => image.partition_count(),
+            RequestedTopics::Named(names) => names.iter().map(|it| count(image.topic(it))).sum(),
+            RequestedTopics::Identified(ids) => {
+                ids.iter().map(|it| count(image.topic_by_id(*it))).sum()
+            }
+        }
+    }
+
     /// Valid names of missing topics that the caller is authorized to create.
     fn to_create(&self, call: RequestContext<'_>, image: &MetadataImage) -> (Access, Vec<String>) {
         let names = match &self.topics {
@@ -237,15 +280,25 @@ fn may_be_created(call: RequestContext<'_>, name: &str) -> bool {
 fn respond(call: RequestContext<'_>, query: &MetadataQuery) -> (Access, MetadataResponse) {
     let image = call.metadata_image();
     let (access, topics) = topics(call, &image, query);
-    (access, response(call, &image, query, topics))
+    (access, response(call, &image, query, &topics))
 }
 
 fn response(
     call: RequestContext<'_>,
     image: &MetadataImage,
     query: &MetadataQuery,
-    mut topics: Vec<MetadataResponseTopic>,
+    topics: &[ListedTopic],
 ) -> MetadataResponse {
+    let mut topics = Vec::from_iter(topics.iter().map(|topic| {
+        match topic {
+            ListedTopic::Existing(topic) => existing(call, image, topic, query),
+            ListedTopic::Failed { error, name, id } => MetadataResponseTopic::default()
+                .with_error_code(error.code())
+                .with_name(name.clone().map(|it| StrBytes::from_string(it).into()))
+                .with_topic_id(id.0)
+                .with_is_internal(name.as_deref().is_some_and(is_internal)),
+        }
+    }));
     if query.topic_operations && call.version() >= FIRST_WITH_OPERATIONS {
         let secret = ErrorCode::TopicAuthorizationFailed.code();
         for topic in topics.iter_mut().filter(|topic| topic.error_code != secret) {
@@ -285,32 +338,25 @@ fn response(
     response
 }
 
-fn visible_topics(
-    call: RequestContext<'_>,
-    image: &MetadataImage,
-    query: &MetadataQuery,
-) -> (Access, Vec<Arc<TopicImage>>) {
-    let listed = image
-        .topics()
-        .filter(|it| query.lists_set_aside || !it.is_set_aside());
-    let (access, topics) = call.authorize_each(listed, move |topic| {
-        call.may(Operation::Describe, AclResource::Topic(&topic.name))
-    });
-    let shown = topics.filter(|(_, allowed)| *allowed);
-    (access, shown.map(|(topic, _)| Arc::clone(topic)).collect())
-}
-
 fn topics(
     call: RequestContext<'_>,
     image: &MetadataImage,
     query: &MetadataQuery,
-) -> (Access, Vec<MetadataResponseTopic>) {
+) -> (Access, Vec<ListedTopic>) {
     match &query.topics {
         RequestedTopics::All => {
-            let (access, topics) = visible_topics(call, image, query);
+            let listed = image
+                .topics()
+                .filter(|it| query.lists_set_aside || !it.is_set_aside());
+            let (access, topics) = call.authorize_each(listed, move |topic| {
+                call.may(Operation::Describe, AclResource::Topic(&topic.name))
+            });
+            let shown = topics.filter(|(_, allowed)| *allowed);
             (
                 access,
-                topics.iter().map(|it| existing(call, image, it)).collect(),
+                shown
+                    .map(|(it, _)| ListedTopic::Existing(Arc::clone(it)))
+                    .collect(),
             )
         }
         RequestedTopics::Named(names) => {
@@ -339,7 +385,7 @@ fn topics(
             let topics = topics.map(|((id, topic), allowed)| match topic {
                 None => failed(ErrorCode::UnknownTopicId, None, id),
                 Some(_) if !allowed => failed(ErrorCode::TopicAuthorizationFailed, None, id),
-                Some(topic) => existing(call, image, topic),
+                Some(topic) => ListedTopic::Existing(Arc::clone(topic)),
             });
             (access, topics.collect())
         }
@@ -355,9 +401,9 @@ fn named(
     image: &MetadataImage,
     name: &str,
     creating: bool,
-) -> MetadataResponseTopic {
+) -> ListedTopic {
     if let Some(topic) = image.topic(name) {
-        return existing(call, image, topic);
+        return ListedTopic::Existing(Arc::clone(topic));
     }
     let code = if TopicName::parse(name).is_err() {
         ErrorCode::InvalidTopicException
@@ -369,21 +415,24 @@ fn named(
     failed(code, Some(name), TopicId::ZERO)
 }
 
-fn failed(code: ErrorCode, name: Option<&str>, id: TopicId) -> MetadataResponseTopic {
-    MetadataResponseTopic::default()
-        .with_error_code(code.code())
-        .with_name(name.map(|name| StrBytes::from_string(name.to_owned()).into()))
-        .with_topic_id(id.0)
-        .with_is_internal(name.is_some_and(is_internal))
+fn failed(error: ErrorCode, name: Option<&str>, id: TopicId) -> ListedTopic {
+    let name = name.map(str::to_owned);
+    ListedTopic::Failed { error, name, id }
 }
 
 fn existing(
     call: RequestContext<'_>,
     image: &MetadataImage,
     topic: &TopicImage,
+    query: &MetadataQuery,
 ) -> MetadataResponseTopic {
     let partitions = topic.partitions.iter().zip(0..).map(|(partition, number)| {
         let mut view = cluster_view::partition(call, image, topic, number, partition);
+        if view.error == ErrorCode::LeaderNotAvailable
+            && !matches!(query.topics, RequestedTopics::All)
+        {
+            call.broker.peers.hurry_election(partition.group_id);
+        }
         if call.version() < FIRST_WITH_ALL_REPLICAS {
             remove_offline(&mut view);
         }

@@ -203,6 +203,7 @@ fn static_values(view: &DescribedSetting<'_>) -> Vec<DescribedSynonym> {
         SettingSource::Flag { .. }
         | SettingSource::Image
         | SettingSource::MemoryLimit
+        | SettingSource::MachineSize
         | SettingSource::Environment { .. }
         | SettingSource::File { .. } => {
             let value = view.value.clone().unwrap_or_default();

@@ -122,7 +122,8 @@ fn find(
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     let partition = partition_of(key, count);
     let leader = leader::find_serving_leader(broker, topic, partition)
-        .ok_or(UNKNOWN)?
+        .ok_or(UNKNOWN)
+        .inspect_err(|_| leader::hurry_election(broker, topic, partition))?
         .node;
     let leader_broker = image.broker(leader).filter(|one| !one.fenced);
     let endpoint = leader_broker.and_then(|one| one.endpoint(&peer.listener));

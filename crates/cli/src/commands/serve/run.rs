@@ -133,16 +133,8 @@ impl ServeArgs {
     }
 }
 
-/// One core is left to the threads that write and sync logs: with a worker on it too, requests move between cores
-/// more often than they are worked on (measured on two cores: a third more CPU time per byte).
-fn default_worker_threads() -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    cores.saturating_sub(1).max(1)
-}
-
 fn run(built: BuiltConfig, loggers: Loggers, options: ServeOptions) -> Result<(), String> {
-    let threads = built.config.worker_threads;
-    let runtime = runtime_builder(threads.map_or_else(default_worker_threads, usize::from))
+    let runtime = runtime_builder(built.config.worker_threads)
         .build()
         .map_err(text)?;
     runtime.block_on(serve(built, loggers, options))

@@ -84,6 +84,7 @@ impl SettingsArgs {
             file,
             files: SYSTEM_FILES,
             host_name: process::host_name(),
+            cores: std::thread::available_parallelism().map_or(0, usize::from),
         })
     }
 }

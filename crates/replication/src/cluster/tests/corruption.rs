@@ -107,7 +107,10 @@ async fn a_read_for_a_follower_does_not_wait_for_a_repair() {
     let (mut harness, replica, frames) = with_a_follower_stopped(10).await;
     harness.restart(replica).await;
     let (disk, log) = (&harness.disks[&replica], log_of(&harness, replica));
-    let mut store = LogStore(Arc::clone(&harness.nodes[&replica].partitions[&1].state));
+    let mut store = LogStore(
+        Arc::clone(&harness.nodes[&replica].partitions[&1].state),
+        None,
+    );
     let byte_of_fourth = frames[..4].iter().map(Frame::size_bytes).sum::<usize>() as u64 - 2;
     // The second flip repairs the first.
     for expected in [&[(3, true)][..], &[(3, false), (4, false)]] {
@@ -124,7 +127,10 @@ async fn only_a_leader_fails_if_a_read_for_a_follower_finds_no_entry() {
     let harness = ClusterHarness::start(1).await;
     let leader = harness.leader(1).await;
     for replica in ALL {
-        let mut store = LogStore(Arc::clone(&harness.nodes[&replica].partitions[&1].state));
+        let mut store = LogStore(
+            Arc::clone(&harness.nodes[&replica].partitions[&1].state),
+            None,
+        );
         let read = store.limited_get_log_entries(1000, 1001).await;
         assert_eq!(
             read.ok().map(|it| it.len()),

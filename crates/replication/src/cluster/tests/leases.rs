@@ -41,7 +41,7 @@ async fn a_data_connection_is_closed_if_no_heartbeats_get_through() {
     cluster.set_peers(peers);
     let link = cluster
         .endpoint()
-        .connection(NodeId(2), Channel::Data)
+        .connection(NodeId(2), Channel::Data(0))
         .unwrap();
     let mut stands = link.watch();
     for wanted in [true, false] {

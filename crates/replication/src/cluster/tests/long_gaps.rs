@@ -125,7 +125,7 @@ async fn a_new_witness_gets_a_frame_for_each_frame_of_the_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_for_a_follower_is_limited_by_frames_and_ends_with_a_whole_gap() {
     let (_harness, leader) = with_a_long_history().await;
-    let mut store = LogStore(Arc::clone(&leader.state));
+    let mut store = LogStore(Arc::clone(&leader.state), None);
     let probe = store.limited_get_log_entries(1, 9).await.unwrap();
     let last = probe.last().unwrap();
     assert_eq!((probe.len(), last.id().index.0), (3, 8));

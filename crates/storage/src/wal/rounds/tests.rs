@@ -33,6 +33,7 @@ impl SlowDisk {
         let options = LogDirOptions {
             clock: clock.clone(),
             io_driver: IoDriver::Manual,
+            writers: 1,
             open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,

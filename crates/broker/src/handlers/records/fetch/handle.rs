@@ -36,7 +36,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
     let session_request = request::session_request(call, &image, request);
     let begun = {
         let now_ms = call.broker.clock.now_ms();
-        let mut sessions = call.broker.fetches.sessions.lock();
+        let sessions = &call.broker.fetches.sessions;
         sessions.begin(session_request, now_ms, |id| request::name_of(&image, id))
     };
     let StartedFetch { context, targets } = begun;

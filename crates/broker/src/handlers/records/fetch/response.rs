@@ -52,7 +52,6 @@ pub(super) fn finish(
         broker
             .fetches
             .sessions
-            .lock()
             .finish(context, &statuses, now_ms, fresh_id)
     };
     let kept = statuses
