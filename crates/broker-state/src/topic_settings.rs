@@ -19,7 +19,7 @@ use ottla_storage::{FlushPolicy, LogConfig, Retention, TieringConfig};
 use crate::schemas::BatchValidation;
 
 /// The configuration of a topic.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub struct TopicSettings {
     config: TopicConfig,
     log_config: LogConfig,

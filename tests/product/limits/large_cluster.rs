@@ -82,7 +82,7 @@ pub(super) fn long_lists_of_partitions_count_toward_the_request_quota() {
         send(&mut socket, request);
         assert!(receive(&mut socket).len() > 1001 * 20);
         let throttled = r#"ottla_throttled_requests_total{quota="request_percentage"}"#;
-        metric(&broker, throttled).filter(|it| *it > 0.0)
+        metric(&broker, throttled).ok().filter(|it| *it > 0.0)
     });
 }
 

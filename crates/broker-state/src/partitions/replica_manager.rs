@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -110,6 +110,8 @@ pub type ResolveSettings = Box<dyn Fn(&Configs) -> TopicSettings + Send + Sync>;
 pub struct ReplicaManager {
     groups: RaftGroups,
     resolve: ResolveSettings,
+    /// The settings that were resolved last. Most replicas have equal ones, and share them.
+    last_settings: Mutex<Weak<TopicSettings>>,
     /// `None` for witnesses.
     foundations: Option<Foundations>,
     /// Held for a lookup or a change, never while a log is opened.
@@ -134,6 +136,7 @@ impl ReplicaManager {
         ReplicaManager {
             groups,
             resolve,
+            last_settings: Mutex::default(),
             foundations,
             hosted: ReadMostly::default(),
             sound_at: Mutex::default(),
@@ -407,6 +410,15 @@ impl ReplicaManager {
         self.insert(described, state);
     }
 
+    fn settings_of(&self, topic: &str, configs: &Configs) -> Arc<TopicSettings> {
+        let settings = (self.resolve)(configs).of_topic(topic);
+        let mut last = self.last_settings.lock();
+        let equal = last.upgrade().filter(|it| **it == settings);
+        let shared = equal.unwrap_or_else(|| Arc::new(settings));
+        *last = Arc::downgrade(&shared);
+        shared
+    }
+
     async fn try_to_open(
         &self,
         described: &reconcile::LocalReplica,
@@ -418,7 +430,7 @@ impl ReplicaManager {
                 .await;
             prepared.map_err(|error| OpenPartitionError::Foundation(error.to_string()))?;
         }
-        let settings = Arc::new((self.resolve)(&described.configs).of_topic(&described.id.topic));
+        let settings = self.settings_of(&described.id.topic, &described.configs);
         let spec = PartitionSpec {
             topic: Arc::clone(&described.id.topic),
             partition: described.id.partition,
@@ -620,8 +632,7 @@ impl ReplicaManager {
             };
             hosted.described.configs = Arc::clone(configs);
             if let HostedState::Open(replica) = &mut hosted.state {
-                let resolve =
-                    || Arc::new((self.resolve)(configs).of_topic(&hosted.described.id.topic));
+                let resolve = || self.settings_of(&hosted.described.id.topic, configs);
                 let settings = Arc::clone(settings.get_or_insert_with(resolve));
                 if settings.retains_less_than(&replica.settings) {
                     self.shortened.lock().insert((topic_id, number));

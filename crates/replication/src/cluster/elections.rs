@@ -32,6 +32,10 @@ pub(super) const ELECTIONS_PER_PASS_MAX: usize = 200;
 /// No further elections are started while so many are pending. Their vote requests wait for the voters' disks, and
 /// must leave room for heartbeats on the same connections.
 const PENDING_ELECTIONS_MAX: usize = 400;
+/// For this long after a group that clients need has lost its leader, ...
+const HEAD_START: Duration = Duration::from_secs(2);
+/// ... idle groups start elections only while fewer than this are pending. Each step of its election waits behind them.
+const PENDING_IN_HEAD_START_MAX: usize = 16;
 /// An election counts as pending for this long after its start, because its pre-vote does not show in the group's state.
 const PRE_VOTE_TIME: Duration = Duration::from_millis(100);
 /// Each time there are so many more leaderless groups, both delays grow by their initial value: when many
@@ -142,10 +146,11 @@ impl ElectionPlanner {
         views: impl IntoIterator<Item = GroupElectionState>,
     ) -> Vec<u64> {
         views.into_iter().for_each(|view| self.observe(now, view));
-        let (mut counts, mut pending) = ([0; 3], 0);
+        let (mut counts, mut pending, mut is_head_start) = ([0; 3], 0, false);
         for group in self.leaderless.values() {
             counts[group.urgency as usize] += 1;
             pending += usize::from(group.is_pending(now));
+            is_head_start |= group.urgency < Urgency::Idle && now < group.since + HEAD_START;
         }
         let room = PENDING_ELECTIONS_MAX.saturating_sub(pending);
         let factor =
@@ -172,6 +177,10 @@ impl ElectionPlanner {
         };
         let mut due = Vec::from_iter(self.leaderless.values_mut().filter(is_due));
         due.sort_by_key(|it| it.urgency);
+        if is_head_start {
+            let urgent = due.partition_point(|it| it.urgency < Urgency::Idle);
+            due.truncate(urgent.max(PENDING_IN_HEAD_START_MAX.saturating_sub(pending)));
+        }
         let begin = |group: &mut LeaderlessGroup| {
             group.last_campaign = Some(now);
             group.view.group
@@ -421,10 +430,12 @@ mod tests {
             rank: u32::from(group == 4_999),
             ..view(group, CampaignState::Leaderless)
         });
-        assert_eq!(elections.plan(ms(0), views)[..2], [4_000, 0]);
+        let first = elections.plan(ms(0), views);
+        assert_eq!((first[0], first.len()), (4_000, PENDING_IN_HEAD_START_MAX));
         elections.forget(4_000);
         elections.hurry([4_999]);
-        assert_eq!(elections.plan(ms(150), [])[..2], [4_999, 199]);
+        assert_eq!(elections.plan(ms(150), [])[..2], [4_999, 15]);
+        assert_eq!(elections.plan(HEAD_START, []).len(), ELECTIONS_PER_PASS_MAX);
     }
 
     #[test]

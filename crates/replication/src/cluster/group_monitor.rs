@@ -1,6 +1,7 @@
 //! The group monitor: applies the [rules](super::rules) to the groups that have a replica here, announces those that are led
 //! here, starts elections, and changes memberships step by step.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +31,8 @@ use crate::partition::Partition;
 
 /// A pass visits this many groups at a time, and lets the heartbeats run in between. A heartbeat waits for about ten steps.
 const GROUPS_PER_STEP: usize = 16;
+/// A pass visits this many of the groups that a change of the brokers affects, so that the first elections need not wait for all.
+const AFFECTED_PER_PASS: usize = 400;
 /// How long a former leader waits to learn from its successor what has become of its entries. Their producers then have to retry.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a change of members may take before it is tried again.
@@ -43,6 +46,8 @@ const INDEX_REPORT_DELAY: Duration = Duration::from_secs(3);
 struct GroupMonitor {
     /// The groups that are not idle.
     active: BTreeSet<u64>,
+    /// Idle groups that a change of the brokers may affect, and that no pass has visited since. The most urgent is last.
+    affected: Vec<u64>,
     /// As of the start of the last pass.
     brokers: Brokers,
     /// Of the few groups about which the rules remember something.
@@ -90,20 +95,16 @@ impl GroupMonitor {
         let before = std::mem::replace(&mut self.brokers, cluster.brokers(now));
         let has_returned = !returned.is_empty();
         let brokers_changed = has_returned || self.brokers != before;
-        if brokers_changed {
-            let is_same = |node| !has_returned && self.brokers.of(node) == before.of(node);
-            // A follower has nothing to do about other followers.
-            let is_affected = |group: &u64| {
-                let leader = cluster.leaders.get(*group).map(|it| it.node);
-                !leader.is_some_and(|it| it != cluster.me() && is_same(it) && is_same(cluster.me()))
-            };
-            let affected = cluster.registry.groups().into_iter().filter(is_affected);
-            self.active.extend(affected);
+        if has_returned {
+            self.active.extend(cluster.registry.groups());
+        } else if brokers_changed {
+            self.note_affected(cluster, &before);
         }
         if has_returned {
             self.schedule.broker_returned();
         } else if self.brokers.has_lost_one_since(&before) {
-            self.schedule.broker_died(self.active.len());
+            self.schedule
+                .broker_died(self.active.len() + self.affected.len());
         }
         let duties = if is_early {
             PassDuties::default()
@@ -155,15 +156,41 @@ impl GroupMonitor {
         }
     }
 
+    /// Finds the groups that have to be visited because brokers have failed, or have changed their standing.
+    fn note_affected(&mut self, cluster: &Cluster, before: &Brokers) {
+        let (me, is_same) = (cluster.me(), |node| {
+            self.brokers.of(node) == before.of(node)
+        });
+        let unvisited = BTreeSet::from_iter(self.affected.drain(..));
+        let urgency = |group: u64| {
+            let leader = cluster.leaders.get(group).map(|it| it.node);
+            // A follower has nothing to do about other followers.
+            let is_safe = leader.is_some_and(|it| it != me && is_same(it) && is_same(me));
+            if is_safe && !unvisited.contains(&group) {
+                return None;
+            }
+            let is_in_use = cluster.registry.get(group)?.partition.log().is_awake();
+            Some((is_in_use, leader != Some(me), Reverse(group)))
+        };
+        let mut affected =
+            Vec::from_iter(cluster.registry.groups().into_iter().filter_map(urgency));
+        affected.sort_unstable();
+        self.affected = affected.into_iter().map(|(.., group)| group.0).collect();
+    }
+
     /// All groups that are not idle, or only those that cannot wait for the next check.
     fn take_active(&mut self, cluster: &Cluster, all: bool, is_early: bool) -> Vec<u64> {
         let mut groups = cluster.active_groups.take_woken();
         self.active.extend(&groups);
         self.active.extend(cluster.active_groups.take_written());
-        if all {
-            return self.active.iter().copied().collect();
+        let left = self.affected.len().saturating_sub(AFFECTED_PER_PASS);
+        groups.extend(self.affected.split_off(left));
+        if left > 0 {
+            cluster.active_groups.request_pass();
         }
-        if !is_early {
+        if all {
+            groups.extend(&self.active);
+        } else if !is_early {
             groups.extend(self.elections.waiting_groups());
         }
         groups.into_iter().collect()
@@ -231,6 +258,8 @@ impl GroupMonitor {
             };
             if is_check && is_idle() {
                 self.active.remove(group);
+            } else if !self.active.contains(group) && !is_idle() {
+                self.active.insert(*group);
             }
         }
         cluster.announce(announcements.into_iter());

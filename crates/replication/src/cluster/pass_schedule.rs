@@ -72,7 +72,7 @@ impl PassSchedule {
         self.return_pass = self.passes;
     }
 
-    /// A broker's death has woken this many groups, and the pass that noticed it visits them all. The next check waits as if
+    /// A broker's death has woken this many groups, and the passes that follow visit them all. The next check waits as if
     /// the last one had been that long, so that it does not compete with the elections.
     pub(super) fn broker_died(&mut self, groups: usize) {
         self.check_interval = check_interval(groups);

@@ -77,5 +77,5 @@ impl AsyncRuntime for RaftRuntime {
 #[cfg(test)]
 #[test]
 fn passes_the_tests_of_openraft_for_runtimes() {
-    RaftRuntime::new(2).block_on(openraft_rt::testing::Suite::<RaftRuntime>::test_all());
+    openraft_rt::testing::Suite::<RaftRuntime>::test_all();
 }

@@ -1,7 +1,7 @@
 //! A channel that keeps only its latest value.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
 use parking_lot::{RwLock, RwLockReadGuard};
@@ -15,14 +15,12 @@ struct Shared<T> {
     /// It is raised under the value's lock.
     version: AtomicU64,
     receivers: AtomicU32,
-    is_closed: AtomicBool,
+    senders: AtomicU32,
     changed: Notify,
 }
 
 /// The channel is closed when the last clone is dropped.
-pub(crate) struct Sender<T>(Arc<SendingEnd<T>>);
-
-struct SendingEnd<T>(Arc<Shared<T>>);
+pub(crate) struct Sender<T>(Arc<Shared<T>>);
 
 pub(crate) struct Receiver<T> {
     shared: Arc<Shared<T>>,
@@ -39,17 +37,17 @@ impl Watch for SmallWatch {
             value: RwLock::new(value),
             version: AtomicU64::new(0),
             receivers: AtomicU32::new(0),
-            is_closed: AtomicBool::new(false),
+            senders: AtomicU32::new(1),
             changed: Notify::new(),
         });
         let receiver = Receiver::new(&shared, 0);
-        (Sender(Arc::new(SendingEnd(shared))), receiver)
+        (Sender(shared), receiver)
     }
 }
 
 impl<T: Send + Sync> WatchSender<SmallWatch, T> for Sender<T> {
     fn send(&self, value: T) -> Result<(), SendError<T>> {
-        if self.0.0.receivers.load(Ordering::Relaxed) == 0 {
+        if self.0.receivers.load(Ordering::Relaxed) == 0 {
             return Err(SendError(value));
         }
         self.send_if_modified(|known| {
@@ -60,7 +58,7 @@ impl<T: Send + Sync> WatchSender<SmallWatch, T> for Sender<T> {
     }
 
     fn send_if_modified<F: FnOnce(&mut T) -> bool>(&self, modify: F) -> bool {
-        let shared = &self.0.0;
+        let shared = &self.0;
         let mut value = shared.value.write();
         let is_modified = modify(&mut value);
         if is_modified {
@@ -72,24 +70,26 @@ impl<T: Send + Sync> WatchSender<SmallWatch, T> for Sender<T> {
     }
 
     fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
-        self.0.0.value.read()
+        self.0.value.read()
     }
 
     fn subscribe(&self) -> Receiver<T> {
-        Receiver::new(&self.0.0, self.0.0.version.load(Ordering::SeqCst))
+        Receiver::new(&self.0, self.0.version.load(Ordering::SeqCst))
     }
 }
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Sender<T> {
+        self.0.senders.fetch_add(1, Ordering::SeqCst);
         Sender(Arc::clone(&self.0))
     }
 }
 
-impl<T> Drop for SendingEnd<T> {
+impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
-        self.0.is_closed.store(true, Ordering::SeqCst);
-        self.0.changed.notify_waiters();
+        if self.0.senders.fetch_sub(1, Ordering::SeqCst) == 1 {
+            self.0.changed.notify_waiters();
+        }
     }
 }
 
@@ -107,7 +107,7 @@ impl<T: Send + Sync> WatchReceiver<SmallWatch, T> for Receiver<T> {
             loop {
                 // This order misses neither a notification nor the last value before the channel is closed.
                 let notified = self.shared.changed.notified();
-                let is_closed = self.shared.is_closed.load(Ordering::SeqCst);
+                let is_closed = self.shared.senders.load(Ordering::SeqCst) == 0;
                 let version = self.shared.version.load(Ordering::SeqCst);
                 if std::mem::replace(&mut self.seen, version) != version {
                     return Ok(());
