@@ -176,7 +176,7 @@ fn a_new_broker_fills_with_replicas_and_leaders() {
 
 #[test]
 fn many_empty_partitions_move_at_once() {
-    let mut cluster = BalancedCluster::new(&[None; 4], 3, 400, 3);
+    let mut cluster = BalancedCluster::new(&[None; 4], 3, 800, 3);
     assert_eq!(cluster.plan().len(), 4);
     cluster
         .input
@@ -184,8 +184,8 @@ fn many_empty_partitions_move_at_once() {
         .values_mut()
         .for_each(|it| it.size_bytes = 0);
     let moves = cluster.plan();
-    assert_eq!(moves.len(), 3 * 32 + 1);
-    for one in &moves[..90] {
+    assert_eq!(moves.len(), 3 * 128 + 1);
+    for one in &moves[..378] {
         assert!(cluster.reassign(one.target.clone(), Some(one.explanation.clone())));
     }
     assert_eq!(cluster.plan().len(), 7);

@@ -274,6 +274,7 @@ impl RaftPeerClient {
     /// Like [`Self::send_append`], on the connection that suits the request.
     async fn send_in_stream(
         &self,
+        usual: Option<Arc<PeerConnection>>,
         route: StreamRoute,
         request: AppendEntriesRequest<TypeConfig>,
         is_first: bool,
@@ -285,11 +286,10 @@ impl RaftPeerClient {
         let first = request.entries.first().zip(self.state.upgrade());
         let is_recent = first.is_some_and(|(it, state)| state.log.is_recent(it.id().index));
         let is_bulk = route.choose(frames.sum(), is_recent).await;
-        let link = self.link(if *is_bulk {
-            Channel::Bulk
-        } else {
-            self.channel
-        })?;
+        let link = match *is_bulk {
+            true => self.link(Channel::Bulk)?,
+            false => usual.ok_or_else(|| unreachable(&PeerConnectionError::Disconnected))?,
+        };
         let (sent, response) = self.send_append(&link, request, is_first).await?;
         Ok((sent, response, is_bulk))
     }
@@ -508,12 +508,13 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             );
             return std::future::ready(Ok(heartbeats.boxed())).boxed();
         }
-        let (route, network) = (StreamRoute::default(), &*self);
+        // The stream keeps its connection open, so that a broker that is removed from the peers still learns of that.
+        let (link, route, network) = (self.link(self.channel).ok(), StreamRoute::default(), &*self);
         let input = input.map(|it| network.without_known_entries(it));
         let requests = delay_commits(shorten_requests(input)).enumerate();
         let sent = requests.then(move |(number, request)| {
             // Boxed, because the stream of an idle follower would otherwise keep the room for it.
-            Box::pin(network.send_in_stream(route.clone(), request, number == 0))
+            Box::pin(network.send_in_stream(link.clone(), route.clone(), request, number == 0))
         });
         let responses = sent
             .map(|sent| async {
