@@ -377,8 +377,10 @@ fn transactions(settings: &MergedSettings) -> TransactionSettings {
             id_expiration_ms: settings.number("transactional.id.expiration.ms"),
             abort_interval_ms: settings
                 .number("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+            // A short expiration is the remedy for too many IDs, so it must not wait for the default interval of an hour.
             expiry_interval_ms: settings
-                .number("transaction.remove.expired.transaction.cleanup.interval.ms"),
+                .number("transaction.remove.expired.transaction.cleanup.interval.ms")
+                .min(settings.number("transactional.id.expiration.ms").max(1_000)),
         },
         concurrent_retries: ConcurrentTransactionRetries {
             backoff: time(settings.number("add.partitions.to.txn.retry.backoff.ms")),

@@ -153,10 +153,19 @@ pub fn encode_response(
     Ok(frame.finish()?)
 }
 
-/// The frame for a body that is already encoded in the version of this header. A large body is not copied.
-pub fn frame_response(header: &RequestHeader, body: Bytes) -> Result<ResponseFrame, EncodeError> {
+/// The frame for a body that is already encoded in the version of this header. A large body is not copied. A throttle time
+/// replaces the one with which the body begins.
+pub fn frame_response(
+    header: &RequestHeader,
+    throttle_time_ms: Option<i32>,
+    mut body: Bytes,
+) -> Result<ResponseFrame, EncodeError> {
     let mut frame = FrameWriter::new(EXPECTED_BYTES);
     header.write_response(frame.buffer());
+    if let Some(time_ms) = throttle_time_ms {
+        frame.buffer().put_i32(time_ms);
+        body = body.slice(size_of::<i32>()..);
+    }
     frame.insert(body.into());
     Ok(frame.finish()?)
 }

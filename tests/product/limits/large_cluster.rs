@@ -80,9 +80,11 @@ pub(super) fn long_lists_of_partitions_count_toward_the_request_quota() {
     let request = b"\0\x03\0\x04\0\0\0\x01\0\x06lister\0\0\0\x01\0\x05large\0";
     until("the client is throttled", SETTLED_WITHIN, || {
         send(&mut socket, request);
-        assert!(receive(&mut socket).len() > 1001 * 20);
-        let throttled = r#"ottla_throttled_requests_total{quota="request_percentage"}"#;
-        metric(&broker, throttled).ok().filter(|it| *it > 0.0)
+        let response = receive(&mut socket);
+        assert!(response.len() > 1001 * 20);
+        // The throttle time follows the correlation ID, and the number of brokers follows it.
+        assert_eq!(response[8..12], [0, 0, 0, 1]);
+        (response[4..8] != [0; 4]).then_some(())
     });
 }
 

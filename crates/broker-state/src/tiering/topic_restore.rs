@@ -399,7 +399,11 @@ fn configs_for(
     let saved = TopicImage {
         id: source.id,
         name: source.definition.name.as_str().into(),
-        partitions: vec![PartitionRegistration::new(Vec::new(), Vec::new(), 0); partitions.len()],
+        partitions: std::iter::repeat_n(
+            PartitionRegistration::new(Vec::new(), Vec::new(), 0),
+            partitions.len(),
+        )
+        .collect(),
         configs: Arc::new(configs.clone()),
         origin: None,
     };

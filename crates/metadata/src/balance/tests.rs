@@ -64,7 +64,14 @@ impl BalancedCluster {
     }
 
     fn partitions(&self) -> Vec<PartitionRegistration> {
-        self.harness.state().topic("t").unwrap().partitions.clone()
+        self.harness
+            .state()
+            .topic("t")
+            .unwrap()
+            .partitions
+            .iter()
+            .cloned()
+            .collect()
     }
 
     /// What is produced to each partition is fetched once.

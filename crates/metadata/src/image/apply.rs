@@ -168,7 +168,7 @@ impl MetadataImage {
         let topic = TopicImage {
             id: record.topic_id,
             name,
-            partitions: Vec::new(),
+            partitions: Default::default(),
             configs: Arc::new(Configs::new()),
             origin: None,
         };
@@ -199,14 +199,8 @@ impl MetadataImage {
         } else {
             self.continuing.remove(&id)
         };
-        let partitions = &mut Arc::make_mut(topic).partitions;
-        match partitions.get_mut(number) {
-            Some(known) => *known = partition,
-            None => {
-                partitions.push(partition);
-                self.partition_count += 1;
-            }
-        }
+        let is_new = Arc::make_mut(topic).partitions.put(number, partition);
+        self.partition_count += usize::from(is_new);
     }
 
     fn apply_config(&mut self, record: &ConfigRecord) {

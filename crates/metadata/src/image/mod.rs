@@ -14,6 +14,7 @@ mod growth;
 mod image;
 mod job_placement;
 mod links;
+mod partitions;
 mod recovery;
 mod scram;
 mod snapshot;
@@ -26,6 +27,7 @@ pub use delegation_token::DelegationToken;
 pub use delta::{MetadataDelta, TopicChange};
 pub use image::{AclsById, ConfigResourceId, Configs, MetadataImage, ResourceType};
 pub(crate) use job_placement::{WritingJob, stored_bases};
+pub use partitions::TopicPartitions;
 pub use scram::{ScramCredential, ScramCredentials, UserAccount};
 pub use topic::{
     BalanceMove, LOST_DIRECTORY, PartitionRegistration, TopicImage, TopicOrigin, Witness,

@@ -8,7 +8,7 @@ use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::Configs;
+use super::{Configs, TopicPartitions};
 use crate::config::{ConfigType, ConfigValue};
 
 /// A topic: its id, its partitions and its configuration overrides.
@@ -17,8 +17,7 @@ pub struct TopicImage {
     /// Unique: a topic that is deleted and created again gets another id.
     pub id: TopicId,
     pub name: Arc<str>,
-    /// Indexed by partition number.
-    pub partitions: Vec<PartitionRegistration>,
+    pub partitions: TopicPartitions,
     /// Configuration overrides, unparsed.
     pub configs: Arc<Configs>,
     /// `None` if it began empty.

@@ -20,7 +20,7 @@ use ottla_platform::net;
 use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::request::{DecodeRequestError, Request, RequestHeader, decode_request};
 use ottla_protocol::response::{
-    Response, ResponseFrame, encode_response, unsupported_version_response,
+    Response, ResponseFrame, encode_response, frame_response, unsupported_version_response,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
@@ -449,12 +449,18 @@ impl<S: RequestStream> ClientConnectionTask<S> {
             }
             ResponseAction::SendEncoded(frame) => response_bytes = self.queue(frame, permit),
             ResponseAction::SendBuilt {
-                frame,
+                body,
+                has_throttle_time,
                 mut summary,
                 work_time,
             } => {
                 self.count_response(&header, &mut summary, work_time);
-                response_bytes = self.queue(frame, permit);
+                self.tell_throttle_time(&mut summary);
+                let throttle_time_ms = summary.throttle_time_ms().filter(|_| has_throttle_time);
+                match frame_response(&header, throttle_time_ms.copied(), body) {
+                    Ok(frame) => response_bytes = self.queue(frame, permit),
+                    Err(error) => self.close_after_sending(CloseReason::UnencodableResponse(error)),
+                }
             }
             ResponseAction::SendNothing => {}
             ResponseAction::CloseConnection if self.peer.failures.is_dead_end() => {

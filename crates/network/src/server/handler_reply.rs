@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use ottla_protocol::response::{Response, ResponseFrame};
 
 #[expect(
@@ -32,7 +33,9 @@ pub enum ResponseAction {
     SendEncoded(ResponseFrame),
     /// Send a response that another thread has built.
     SendBuilt {
-        frame: ResponseFrame,
+        body: Bytes,
+        /// Whether the body begins with a throttle time, which the connection replaces.
+        has_throttle_time: bool,
         /// A small response with the same kind of error, which stands for it in quotas and metrics.
         summary: Response,
         /// How long that thread has worked for this request.

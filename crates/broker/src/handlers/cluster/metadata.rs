@@ -24,7 +24,6 @@ use ottla_protocol::messages::metadata_response::{
 };
 use ottla_protocol::messages::{Encodable, MetadataRequest, MetadataResponse, StrBytes};
 use ottla_protocol::request::RequestHeader;
-use ottla_protocol::response::frame_response;
 use ottla_protocol::{ErrorCode, ErrorCodes, TopicId};
 use parking_lot::Mutex;
 
@@ -33,6 +32,8 @@ use crate::handlers::topics::auto_create;
 
 /// First version that lists all replicas; before, only reachable ones.
 const FIRST_WITH_ALL_REPLICAS: i16 = 1;
+/// First version whose response begins with a throttle time.
+const FIRST_WITH_THROTTLE_TIME: i16 = 3;
 /// First version whose clients understand LISTENER_NOT_FOUND.
 const FIRST_WITH_LISTENER_NOT_FOUND: i16 = 6;
 /// First version that can return authorized operations.
@@ -121,15 +122,17 @@ fn list_many_partitions(
             .memory()
             .responses;
         let shared = &request.broker.clients.all_metadata;
-        let action = shared.get(memory, view, build).await.and_then(|it| {
-            Some(ResponseAction::SendBuilt {
-                frame: frame_response(&request.header, it.body).ok()?,
+        let action = shared
+            .get(memory, view, build)
+            .await
+            .map(|it| ResponseAction::SendBuilt {
+                body: it.body,
+                has_throttle_time: request.header.version >= FIRST_WITH_THROTTLE_TIME,
                 summary: MetadataResponse::default()
                     .with_error_code(it.error_code)
                     .into(),
                 work_time: *request.work_time.lock(),
-            })
-        });
+            });
         action.unwrap_or(ResponseAction::CloseConnection)
     }
 }

@@ -7,6 +7,7 @@ use ottla_broker_state::access::{Access, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::transactions::{submit_with_producer_id, transaction_version};
+use ottla_protocol::extensions::jobs;
 use ottla_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use ottla_protocol::{ErrorCode, ProducerEpoch};
 use ottla_transactions::machine::TransactionInput;
@@ -118,7 +119,9 @@ fn transactional(
                 expected: (expected.id != NONE).then_some(expected),
                 fresh_producer_id,
                 server_version: transaction_version(&broker),
-                is_memory_full: broker.transactions.coordinators.is_memory_full(),
+                // The IDs of jobs are limited by their partitions, and clients must not be able to stop them.
+                is_memory_full: broker.transactions.coordinators.is_memory_full()
+                    && !id.starts_with(jobs::ID_PREFIX),
             })
         });
     access.later(async move {

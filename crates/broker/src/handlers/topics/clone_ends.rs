@@ -77,7 +77,7 @@ async fn check_ends(
         return Ok(());
     }
     let mut number = 0;
-    for partitions in topic.partitions.chunks(PARTITIONS_AT_ONCE_MAX) {
+    for partitions in Vec::from_iter(topic.partitions.iter()).chunks(PARTITIONS_AT_ONCE_MAX) {
         let mut lookups = Vec::new();
         for partition in partitions {
             lookups.push(end_max(broker, partition.group_id, deadline));

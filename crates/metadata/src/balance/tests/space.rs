@@ -46,7 +46,9 @@ impl SizedCluster {
 
     fn all(&self) -> Vec<PartitionRegistration> {
         let topics = self.cluster.harness.state().topics();
-        topics.flat_map(|it| it.partitions.clone()).collect()
+        topics
+            .flat_map(|it| it.partitions.iter().cloned())
+            .collect()
     }
 
     /// It includes the replicas that are being added or removed.

@@ -16,7 +16,14 @@ fn with_topic(brokers: i32, partitions: i32, factor: i16) -> MetadataHarness {
 }
 
 fn partitions(harness: &MetadataHarness) -> Vec<PartitionRegistration> {
-    harness.state().topic("t").unwrap().partitions.clone()
+    harness
+        .state()
+        .topic("t")
+        .unwrap()
+        .partitions
+        .iter()
+        .cloned()
+        .collect()
 }
 
 /// Does what the controller does; returns the number of changes.
