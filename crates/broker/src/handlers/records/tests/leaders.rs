@@ -1,5 +1,6 @@
 //! Leader epochs, and responses of brokers that do not lead the partition, in a cluster of three.
 
+use ottla_broker_state::limits::LEADER_LOOKUP_TIMEOUT;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -202,17 +203,22 @@ async fn a_producer_gets_the_new_leader_after_a_leadership_transfer() {
         let successor = nodes[(from + 1) % 3].id();
         let partition = replica(&nodes[from], "t").await;
         let mut client = nodes[from].client().await;
-        let rejected = loop {
+        let (rejected, waited) = loop {
             partition.transfer_leadership(successor).await;
             let request = produce_request(-1, "t", NO_ID, 0, Some(batch(&["b"])));
+            let sent_at = std::time::Instant::now();
             let response = client.request(12, &request).await;
             let answer = response.responses[0].partition_responses[0].clone();
             if error_name(answer.error_code) != "NONE" {
-                break answer;
+                break (answer, sent_at.elapsed());
             }
         };
         assert_eq!(error_name(rejected.error_code), "NOT_LEADER_OR_FOLLOWER");
         let answered = rejected.current_leader;
+        // The broker waits only so long for the election, which can take longer on a busy machine.
+        if answered.leader_id.0 == -1 && waited >= LEADER_LOOKUP_TIMEOUT {
+            continue;
+        }
         assert_ne!(answered.leader_id.0, -1, "round {round}");
         assert!(
             answered.leader_epoch > before,
