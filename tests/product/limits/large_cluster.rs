@@ -53,7 +53,7 @@ pub(super) fn transactions_work_at_the_limits_on_partitions_and_transactional_id
             .with("ottla.cluster.partitions.max", "2")
             .with("ottla.transactions.memory.bytes", "1"),
     );
-    site.run("topic create t -p 2");
+    site.run("topic create t source -p 1");
     site.expect_error("topic create more -p 1", "ottla.cluster.partitions.max");
     site.transaction("known", "t", Some(true));
     broker.restart().unwrap();
@@ -69,6 +69,10 @@ pub(super) fn transactions_work_at_the_limits_on_partitions_and_transactional_id
     });
     let shortages = r#"ottla_memory_shortages_total{part="transactions"}"#;
     assert!(metric(&broker, shortages).unwrap() > 0.0);
+    // Clients that fill the table do not stop jobs.
+    site.run("produce source --value 1");
+    site.run("function create copy --topic source --to t --jq 7 --from earliest");
+    site.wait_for("consume t -f earliest -e", "7");
 }
 
 pub(super) fn long_lists_of_partitions_count_toward_the_request_quota() {

@@ -286,9 +286,10 @@ impl RaftPeerClient {
         let first = request.entries.first().zip(self.state.upgrade());
         let is_recent = first.is_some_and(|(it, state)| state.log.is_recent(it.id().index));
         let is_bulk = route.choose(frames.sum(), is_recent).await;
-        let link = match *is_bulk {
-            true => self.link(Channel::Bulk)?,
-            false => usual.ok_or_else(|| unreachable(&PeerConnectionError::Disconnected))?,
+        let link = if *is_bulk {
+            self.link(Channel::Bulk)?
+        } else {
+            usual.ok_or_else(|| unreachable(&PeerConnectionError::Disconnected))?
         };
         let (sent, response) = self.send_append(&link, request, is_first).await?;
         Ok((sent, response, is_bulk))
