@@ -70,8 +70,8 @@ pub(super) fn transactions_work_at_the_limits_on_partitions_and_transactional_id
     let shortages = r#"ottla_memory_shortages_total{part="transactions"}"#;
     assert!(metric(&broker, shortages).unwrap() > 0.0);
     // Clients that fill the table do not stop jobs.
-    site.run("produce source --value 1");
-    site.run("function create copy --topic source --to t --jq 7 --from earliest");
+    site.run("produce source --value 7");
+    site.run("function create copy --topic source --to t --jq . --from earliest");
     site.wait_for("consume t -f earliest -e", "7");
 }
 

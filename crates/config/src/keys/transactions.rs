@@ -29,7 +29,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("3600000"),
         SettingValidator::AtLeast(1),
-        "How often the broker removes expired transactional ids. If `transactional.id.expiration.ms` is shorter, that is the interval.",
+        "How often the broker removes expired transactional ids. If transactional.id.expiration.ms is shorter, that is the interval.",
     ),
     SettingDefinition::new(
         "add.partitions.to.txn.retry.backoff.ms",
