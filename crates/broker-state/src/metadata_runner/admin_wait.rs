@@ -53,10 +53,13 @@ impl ControllerRoute {
                     recognize_own_topics(&input, &mut reply, &self.metadata_cache.current());
                     return Ok(reply);
                 }
-                if self.peers.is_cut_off() || self.peers.is_out_of_touch() {
+                // One look is not enough: brokers that are starting accept connections before they are heard.
+                let is_isolated = || self.peers.is_cut_off() || self.peers.is_out_of_touch();
+                let was_isolated = is_isolated();
+                sleep(pause).await;
+                if was_isolated && is_isolated() {
                     return Err(ErrorCode::NotController);
                 }
-                sleep(pause).await;
                 pause = RETRY_PAUSE_MAX.min(pause * 2);
             }
         };
