@@ -41,9 +41,12 @@ impl ClusterLayout {
     pub(crate) async fn read(client: &Client) -> Result<ClusterLayout, ClientError> {
         let admin = client.admin();
         let brokers = admin.describe_cluster().await?.brokers;
-        // Read before the topics: a reassignment that completes in between is then seen once more, and not missed.
-        let moves = admin.list_reassignments().await?;
+        // A partition that moves lists its old and its new replicas, so its reassignment must not be missed, whether it
+        // completes or starts while the topics are read.
+        let earlier = admin.list_reassignments().await?;
         let topics = admin.list_topics().await?;
+        let moves = earlier.into_iter().chain(admin.list_reassignments().await?);
+        let moves = BTreeMap::from_iter(moves.map(|it| ((it.topic.clone(), it.partition), it)));
         let serving = brokers.iter().filter(|it| !it.is_fenced);
         let log_dirs = join_all(serving.map(async |it| {
             let described = timeout(LOG_DIRS_WAIT_MAX, admin.describe_log_dirs(it.broker.id));
@@ -58,7 +61,7 @@ impl ClusterLayout {
             leaving: settings.map(|it| it.leaving).unwrap_or_default(),
             brokers,
             topics,
-            moves,
+            moves: moves.into_values().collect(),
             log_dirs,
         })
     }
