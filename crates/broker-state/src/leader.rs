@@ -17,7 +17,7 @@ pub fn find_leader(broker: &BrokerContext, topic: &TopicImage, number: i32) -> O
     find_beside(here.as_ref(), broker, topic, number)
 }
 
-/// Tells the election of a partition that has no leader that a client waits for it.
+/// Gives priority to the election of a leaderless partition, because a client waits for it.
 pub fn hurry_election(broker: &BrokerContext, topic: &TopicImage, number: i32) {
     if let Some(partition) = topic.partition(number) {
         broker.peers.hurry_election(partition.group_id);

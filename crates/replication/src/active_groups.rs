@@ -18,7 +18,7 @@ pub(crate) struct ActiveGroups {
     woken: Mutex<BTreeSet<u64>>,
     /// Groups whose log has grown. They can wait for the next check, however often that happens.
     written: Mutex<BTreeSet<u64>>,
-    /// Groups for whose leader a client has asked in vain.
+    /// The groups for which a client has asked while they had no leader.
     awaited: Mutex<BTreeSet<u64>>,
     early_pass: Notify,
 }

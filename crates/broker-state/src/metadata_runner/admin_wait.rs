@@ -53,7 +53,7 @@ impl ControllerRoute {
                     recognize_own_topics(&input, &mut reply, &self.metadata_cache.current());
                     return Ok(reply);
                 }
-                // One look is not enough: brokers that are starting accept connections before they are heard.
+                // This is checked twice, because brokers that are starting accept connections before they send heartbeats.
                 let is_isolated = || self.peers.is_cut_off() || self.peers.is_out_of_touch();
                 let was_isolated = is_isolated();
                 sleep(pause).await;

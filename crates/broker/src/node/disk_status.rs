@@ -16,7 +16,7 @@ use super::subsystems::Subsystems;
 
 /// Changes of the replicas within this time are handled together.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
-/// Each report visits all replicas, so the time is multiplied for every so many.
+/// Each report visits all replicas, so the interval grows by its own length for each multiple of this number of replicas.
 const REPLICAS_PER_INTERVAL: usize = 5_000;
 
 pub(super) fn start(health: &Health, cluster: &ClusterComponents, subsystems: &mut Subsystems) {

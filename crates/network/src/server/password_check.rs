@@ -13,7 +13,7 @@ use super::sasl::StoredUsers;
 const TURNS_MIN: usize = 2;
 static TURNS: Semaphore = Semaphore::const_new(TURNS_MIN);
 
-/// Lets this process check so many passwords at once, if that is more than two. Only the first call counts.
+/// Sets the number of passwords that this process checks at once, which is at least two. Only the first call counts.
 pub fn allow_password_checks(count: usize) {
     static RAISED: Once = Once::new();
     RAISED.call_once(|| TURNS.add_permits(count.saturating_sub(TURNS_MIN)));

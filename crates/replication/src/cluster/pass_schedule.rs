@@ -13,7 +13,7 @@ const ACTIVE_GROUPS_PER_PASS: usize = 100;
 const PASSES_PER_CHECK_MAX: u32 = 200;
 /// Every so many passes, all groups are checked, whether or not anything woke them, ...
 const PASSES_PER_FULL_CHECK: u32 = 400;
-/// ... or that often for each time that there are so many groups.
+/// ... and the interval grows in proportion above this number of groups.
 const GROUPS_PER_FULL_CHECK: usize = 5_000;
 /// So many passes after a broker has returned, the commit indexes that it has not acknowledged are announced again: it needs
 /// a while to open its replicas.
