@@ -8,11 +8,14 @@ use ottla_metadata::config::{LEAVING_BROKERS, MAINTENANCE_BROKERS};
 use ottla_protocol::NodeId;
 
 pub(crate) const ENABLE: &str = "ottla.balance.enable";
+pub(crate) const REPLICAS_MAX: &str = "ottla.replicas.max";
 
 pub(crate) struct BalanceConfigs {
     pub(crate) is_enabled: bool,
     pub(crate) leaving: BTreeSet<NodeId>,
     pub(crate) maintenance: BTreeSet<NodeId>,
+    /// It is 0 if the broker has no such setting.
+    pub(crate) replicas_max: u32,
 }
 
 impl BalanceConfigs {
@@ -34,6 +37,7 @@ impl BalanceConfigs {
             is_enabled: !value(ENABLE).eq_ignore_ascii_case("false"),
             leaving: brokers(LEAVING_BROKERS),
             maintenance: brokers(MAINTENANCE_BROKERS),
+            replicas_max: value(REPLICAS_MAX).parse().unwrap_or(0),
         })
     }
 }

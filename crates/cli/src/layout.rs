@@ -21,7 +21,7 @@ use ottla_protocol::extensions::disk_report::DISK_RESERVE_BYTES;
 use ottla_storage::VolumeSpace;
 use tokio::time::timeout;
 
-use crate::balance_configs::BalanceConfigs;
+use crate::balance_configs::{BalanceConfigs, REPLICAS_MAX};
 use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::quantities::{counted, format_bytes};
@@ -35,6 +35,8 @@ pub(crate) struct ClusterLayout {
     pub(crate) log_dirs: BTreeMap<NodeId, Vec<LogDirDescription>>,
     /// The brokers that are to get no replicas, besides those that are fenced or cordoned.
     pub(crate) leaving: BTreeSet<NodeId>,
+    /// The `ottla.replicas.max` of the brokers that have described it.
+    pub(crate) replicas_max: BTreeMap<NodeId, u32>,
 }
 
 impl ClusterLayout {
@@ -53,12 +55,21 @@ impl ClusterLayout {
             Some((it.broker.id, described.await.ok()?.ok()?))
         }));
         let log_dirs: BTreeMap<_, _> = log_dirs.await.into_iter().flatten().collect();
-        let settings = match log_dirs.keys().next() {
-            Some(node) => BalanceConfigs::read(client, *node).await.ok(),
-            None => None,
-        };
+        let settings = join_all(
+            log_dirs
+                .keys()
+                .map(async |node| Some((*node, BalanceConfigs::read(client, *node).await.ok()?))),
+        );
+        let mut settings = BTreeMap::from_iter(settings.await.into_iter().flatten());
         Ok(ClusterLayout {
-            leaving: settings.map(|it| it.leaving).unwrap_or_default(),
+            replicas_max: settings
+                .iter()
+                .map(|(node, it)| (*node, it.replicas_max))
+                .collect(),
+            leaving: settings
+                .pop_first()
+                .map(|(_, it)| it.leaving)
+                .unwrap_or_default(),
             brokers,
             topics,
             moves: moves.into_values().collect(),
@@ -123,7 +134,9 @@ impl ClusterLayout {
             && !self.leaving.contains(&node)
             && (all.is_empty() || open.clone().next().is_some());
         let (rack, disks) = (described.broker.rack.as_deref(), open.filter_map(disk_of));
-        (node, BrokerModel::new(rack, is_open, disks.collect()))
+        let replicas_max = self.replicas_max.get(&node).copied().unwrap_or(0);
+        let model = BrokerModel::new(rack, is_open, disks.collect());
+        (node, model.with_replicas_max(replicas_max))
     }
 
     /// The error of a command whose plan has failed.
@@ -138,6 +151,11 @@ impl ClusterLayout {
                     counted(serving, "broker")
                 )
             }
+            PlacementFailure::TooManyReplicas { broker } => format!(
+                "the new replicas do not fit: broker {broker} has memory for only {} replicas; add a broker, delete \
+                 unused topics, or raise the broker's memory limit or {REPLICAS_MAX}",
+                self.replicas_max[&broker]
+            ),
             PlacementFailure::NoRoom {
                 broker,
                 path,

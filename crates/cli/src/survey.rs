@@ -94,5 +94,6 @@ pub(crate) fn layout_of(survey: &ClusterSurvey) -> ClusterLayout {
         moves: Vec::new(),
         log_dirs: log_dirs.collect(),
         leaving: survey.down(),
+        replicas_max: [].into(),
     }
 }

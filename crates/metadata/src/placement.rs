@@ -47,6 +47,7 @@ pub enum PlacementError {
 }
 
 /// Places replicas on the brokers of an image.
+#[derive(Clone)]
 pub struct ReplicaPlacer<'a> {
     racks: Vec<Rack<'a>>,
     /// The brokers that can lead: the first of each rack, then the second of each, and so on.
@@ -54,7 +55,7 @@ pub struct ReplicaPlacer<'a> {
     registered: usize,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Rack<'a> {
     active: Vec<&'a BrokerRegistration>,
     others: Vec<&'a BrokerRegistration>,
@@ -86,16 +87,35 @@ impl<'a> ReplicaPlacer<'a> {
                 rack.others.push(broker)
             }
         }
-        let racks: Vec<Rack<'a>> = racks.into_values().collect();
+        Self::of_racks(racks.into_values().collect())
+    }
+
+    /// The same without one broker, unless partitions with so many replicas would then be in fewer racks, or cannot be placed.
+    pub fn without(&self, broker: NodeId, replicas: usize) -> Option<Self> {
+        let mut racks = self.racks.clone();
+        for rack in &mut racks {
+            rack.active.retain(|it| it.id != broker);
+            rack.others.retain(|it| it.id != broker);
+        }
+        racks.retain(|it| !it.active.is_empty() || !it.others.is_empty());
+        let keeps_racks = racks.len() >= replicas.min(self.racks.len());
+        Some(Self::of_racks(racks))
+            .filter(|it| keeps_racks && it.registered >= replicas && !it.leaders.is_empty())
+    }
+
+    fn of_racks(racks: Vec<Rack<'a>>) -> Self {
         let positions = |(rack, brokers): (usize, &Rack<'a>)| {
             (0..brokers.active.len()).map(move |broker| RackPosition { rack, broker })
         };
         let mut leaders: Vec<RackPosition> = racks.iter().enumerate().flat_map(positions).collect();
         leaders.sort_by_key(|position| (position.broker, position.rack));
         Self {
+            registered: racks
+                .iter()
+                .map(|it| it.active.len() + it.others.len())
+                .sum(),
             racks,
             leaders,
-            registered: usable.len(),
         }
     }
 

@@ -139,8 +139,10 @@ impl Cleaner {
         let is_candidate =
             |it: &Partition| it.log().is_cleaned() && !it.is_half_restored() && !self.is_busy(it);
         let candidates = Vec::from_iter(partitions.into_iter().filter(is_candidate));
-        let look =
-            move |it: Partition| (it.log().compaction_need(now_ms, it.compactable_end()), it);
+        let look = move |it: Partition| {
+            it.log().close_segment_to_compact(now_ms);
+            (it.log().compaction_need(now_ms, it.compactable_end()), it)
+        };
         let looked = blocking(move || Vec::from_iter(candidates.into_iter().map(look))).await;
         for (need, partition) in looked.unwrap_or_default() {
             let need = match need {

@@ -121,6 +121,34 @@ pub(super) fn two_thousand_changes_of_metadata_at_once_all_succeed() {
     }
 }
 
+pub(super) fn a_quiet_partition_is_compacted_after_the_maximum_lag() {
+    let (_broker, site) = start(settings());
+    site.run("topic create t -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=3000");
+    let produce = site.tool("produce t --key-separator :");
+    produce.stdin("k:secret\nk:newer\n").succeed();
+    until("the old value is gone", SETTLED_WITHIN, || {
+        (site.run("consume t -f earliest -e").stdout.trim() == "newer").then_some(())
+    });
+}
+
+pub(super) fn a_decommission_respects_the_replica_limit_and_moves_many_partitions() {
+    let mut cluster =
+        ClusterProcesses::start(4, settings().with("ottla.replicas.max", "200")).unwrap();
+    let site = Site(cluster.brokers()[0].bootstrap());
+    site.run("topic create t -p 180 -r 3");
+    site.run("topic create more -p 40 -r 3");
+    site.expect_error(
+        "cluster decommission 4 --yes",
+        "has memory for only 200 replicas",
+    );
+    site.run("topic delete more --yes");
+    until("the topic is gone", SETTLED_WITHIN, || {
+        (site.tool("cluster decommission 4 --dry-run").run().code == Some(0)).then_some(())
+    });
+    // The command marks the broker as leaving, so the balancer moves partitions at the same time.
+    site.run("cluster decommission 4 --yes");
+}
+
 fn send(socket: &mut TcpStream, request: &[u8]) {
     let length = u32::try_from(request.len()).unwrap().to_be_bytes();
     socket.write_all(&[&length, request].concat()).unwrap();

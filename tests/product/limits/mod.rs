@@ -13,6 +13,8 @@ use ottla_tests::{Suite, Tool, standalone_cases};
 
 use crate::product::common::job_broker::JobBroker;
 use large_cluster::{
+    a_decommission_respects_the_replica_limit_and_moves_many_partitions,
+    a_quiet_partition_is_compacted_after_the_maximum_lag,
     clients_that_list_a_large_cluster_together_see_only_their_own_topics,
     long_lists_of_partitions_count_toward_the_request_quota,
     transactions_work_at_the_limits_on_partitions_and_transactional_ids,
@@ -78,6 +80,8 @@ pub(crate) fn suite() -> Suite {
         transactions_work_at_the_limits_on_partitions_and_transactional_ids,
         long_lists_of_partitions_count_toward_the_request_quota,
         two_thousand_changes_of_metadata_at_once_all_succeed,
+        a_quiet_partition_is_compacted_after_the_maximum_lag,
+        a_decommission_respects_the_replica_limit_and_moves_many_partitions,
     );
     suite
 }

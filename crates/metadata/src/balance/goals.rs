@@ -173,7 +173,7 @@ fn spread_topic(
     is_harmless: impl Fn(&CandidateMove) -> bool,
 ) -> Option<ExplainedMove> {
     let count = |node| topic.share(node).replicas;
-    let open = model.staying().filter(|(_, it)| it.is_open);
+    let open = model.staying().filter(|(_, it)| it.takes_replica());
     let fewest = open.map(|(node, _)| count(node)).min()?;
     let has_more = |node: &&NodeId| count(**node) > fewest + 1;
     topic.shares.keys().find(has_more)?;

@@ -55,7 +55,8 @@ impl<'a> ClusterModel<'a> {
             let is_staying = input.is_up(image, it.id) && !input.leaving.contains(&it.id);
             let is_open = is_staying && !image.is_cordoned(it.id);
             let disks = input.disks.get(&it.id).cloned().unwrap_or_default();
-            let mut broker = BrokerModel::new(it.rack.as_deref(), is_open, disks);
+            let mut broker = BrokerModel::new(it.rack.as_deref(), is_open, disks)
+                .with_replicas_max(it.replicas_max);
             broker.is_staying = is_staying;
             (it.id, broker)
         });

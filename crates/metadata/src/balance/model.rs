@@ -42,6 +42,8 @@ pub struct BrokerModel<'a> {
     pub(super) is_staying: bool,
     /// Whether it may get replicas.
     pub(super) is_open: bool,
+    /// Its `ottla.replicas.max`; 0 if it is unknown.
+    replicas_max: u32,
     /// Without any, its space is unknown, and counts as unlimited.
     pub(super) disks: Vec<DiskModel>,
     /// The positions of the disks that get new replicas.
@@ -63,6 +65,18 @@ impl<'a> BrokerModel<'a> {
             disks,
             ..BrokerModel::default()
         }
+    }
+
+    pub fn with_replicas_max(self, replicas_max: u32) -> BrokerModel<'a> {
+        BrokerModel {
+            replicas_max,
+            ..self
+        }
+    }
+
+    /// Whether it may get another replica, and has the memory for it.
+    pub(super) fn takes_replica(&self) -> bool {
+        self.is_open && (self.replicas_max == 0 || self.replicas < self.replicas_max.into())
     }
 
     /// A log cannot be split, so a new replica goes to this disk.
@@ -329,7 +343,9 @@ impl<'a> ClusterModel<'a> {
         let needed_bytes = it.load.size_bytes.saturating_mul(2);
         let brokers = self.brokers.iter().take_while(move |_| may_copy);
         let able = brokers.filter(move |(to, broker)| {
-            broker.is_open && broker.missing_bytes(needed_bytes) == 0 && !it.replicas.contains(to)
+            broker.takes_replica()
+                && broker.missing_bytes(needed_bytes) == 0
+                && !it.replicas.contains(to)
         });
         able.map(move |(to, _)| self.replica_move(at, from, *to))
             .filter(|step| self.keeps_racks(step))

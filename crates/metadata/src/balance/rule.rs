@@ -3,6 +3,7 @@
 //! A new replica goes to the rack with the fewest replicas of its partition. There it goes to a broker that has room for it
 //! beside all other moves, whose disks stay near the mean usage, that has the fewest replicas of the topic, and then the
 //! fewest of all. If that rack has no room, the plan fails: another rack would lower the tolerance of failures.
+//! A broker that has reached its `ottla.replicas.max` gets no replica.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,6 +17,8 @@ use super::model::ClusterModel;
 pub enum PlacementFailure {
     /// Every broker that may get replicas has one of a partition of these topics already.
     TooFewBrokers { topics: BTreeSet<String> },
+    /// A broker would be needed that has reached its `ottla.replicas.max`.
+    TooManyReplicas { broker: NodeId },
     /// The plan needs more than the room on this disk.
     NoRoom {
         broker: NodeId,
@@ -30,7 +33,8 @@ impl ClusterModel<'_> {
         let (partition, usage_max) = (&self.partitions[at], self.usage_max());
         let (topic, bytes) = (&self.topics[partition.topic], partition.load.size_bytes);
         let brokers = self.brokers.iter();
-        let able = brokers.filter(|(node, it)| it.is_open && !partition.replicas.contains(node));
+        let able =
+            brokers.filter(|(node, it)| it.takes_replica() && !partition.replicas.contains(node));
         let best = able.min_by_key(|(node, it)| {
             (
                 self.rack_mates(at, **node, replaced),
@@ -125,6 +129,13 @@ impl ClusterModel<'_> {
                 let mut replicas = self.partitions[at].replicas.clone();
                 let replaced = (position < replicas.len()).then(|| replicas.remove(position));
                 let Some(best) = self.best_broker(at, replaced.unwrap_or(NodeId::NONE)) else {
+                    let mut brokers = self.brokers.iter();
+                    let full = brokers.find(|(node, it)| {
+                        it.is_open && !replicas.contains(node) && Some(**node) != replaced
+                    });
+                    if let Some((broker, _)) = full {
+                        return Err(PlacementFailure::TooManyReplicas { broker: *broker });
+                    }
                     topics.insert(self.partitions[at].topic.to_owned());
                     break;
                 };

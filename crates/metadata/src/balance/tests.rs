@@ -182,6 +182,25 @@ fn a_new_broker_fills_with_replicas_and_leaders() {
 }
 
 #[test]
+fn a_broker_is_filled_only_to_its_replica_limit() {
+    let mut cluster = BalancedCluster::new(&[None; 4], 3, 12, 3);
+    cluster
+        .harness
+        .execute(MetadataInput::RegisterBroker(RegisterBroker {
+            replicas_max: 3,
+            ..registration(4)
+        }));
+    cluster.run();
+    assert_eq!(cluster.counts(3), [11, 11, 11, 3]);
+    let mut model = ClusterModel::of_cluster(cluster.harness.state(), &cluster.input);
+    let full = PlacementFailure::TooManyReplicas { broker: NodeId(4) };
+    assert_eq!(model.vacate(&[NodeId(1)].into()), Err(full));
+    cluster.input.leaving.insert(NodeId(1));
+    cluster.run();
+    assert_eq!(cluster.counts(3)[3], 3);
+}
+
+#[test]
 fn many_empty_partitions_move_at_once() {
     let mut cluster = BalancedCluster::new(&[None; 4], 3, 800, 3);
     assert_eq!(cluster.plan().len(), 4);

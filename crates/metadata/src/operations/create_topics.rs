@@ -262,6 +262,28 @@ mod tests {
     }
 
     #[test]
+    fn a_full_broker_is_left_out_unless_partitions_need_its_rack() {
+        for (racks, is_created) in [
+            (["a", "b", "c", "c"], true),
+            (["a", "b", "c", "d"], true),
+            (["a", "a", "b", "c"], false),
+        ] {
+            let mut harness = cluster(0);
+            for (id, rack) in (1..).zip(racks) {
+                harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
+                    rack: Some(rack.into()),
+                    replicas_max: if id == 4 { 2 } else { 100 },
+                    ..registration(id)
+                }));
+            }
+            let created = create_one(&mut harness, new_topic("t", 12, 3));
+            assert_eq!(created.is_ok(), is_created, "{racks:?}");
+            let mut partitions = harness.state().topics().flat_map(|it| it.partitions.iter());
+            assert!(partitions.all(|it| !it.replicas.contains(&ottla_protocol::NodeId(4))));
+        }
+    }
+
+    #[test]
     fn group_ids_are_never_reused() {
         let mut harness = cluster(1);
         create_one(&mut harness, new_topic("a", 2, 1)).unwrap();

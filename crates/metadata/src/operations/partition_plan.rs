@@ -1,5 +1,7 @@
 //! The new partitions of a request: their replicas, Raft groups and records.
 
+use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
@@ -25,10 +27,17 @@ pub(super) struct PartitionPlan<'a> {
     next_group_id: u64,
     total: usize,
     /// The replicas of each broker before the request. They are counted when a limit needs them.
-    existing_replicas: Option<BTreeMap<NodeId, usize>>,
+    existing_replicas: OnceCell<BTreeMap<NodeId, usize>>,
     added_replicas: BTreeMap<NodeId, usize>,
     of_tenants: TenantBudget<'a>,
     records: Vec<MetadataRecord>,
+}
+
+#[derive(Clone, Copy)]
+struct OverfilledBroker {
+    id: NodeId,
+    count: usize,
+    limit: usize,
 }
 
 impl<'a> PartitionPlan<'a> {
@@ -40,26 +49,39 @@ impl<'a> PartitionPlan<'a> {
             limits: defaults.limits,
             next_group_id: image.next_group_id(),
             total: image.partition_count(),
-            existing_replicas: None,
+            existing_replicas: OnceCell::new(),
             added_replicas: BTreeMap::new(),
             of_tenants: TenantBudget::new(image, TenantLimit::Partitions),
             records: Vec::new(),
         }
     }
 
-    /// Places the replicas of the next partitions automatically.
+    /// Places the replicas of the next partitions automatically. A broker that has no memory for its share is left out,
+    /// if the others can do without it.
     pub(super) fn place(
         &self,
         partitions: usize,
         replicas: usize,
     ) -> Result<Vec<PartitionAssignment>, MetadataError> {
-        self.placement
-            .assign_all(self.next_group_id, partitions, replicas)
-            .map_err(|error| {
-                let message =
-                    format!("Unable to replicate the partition {replicas} time(s): {error}");
-                MetadataError::new(ErrorCode::InvalidReplicationFactor, message)
-            })
+        let assign = |placer: &ReplicaPlacer<'_>| {
+            placer.assign_all(self.next_group_id, partitions, replicas)
+        };
+        let even = assign(&self.placement).map_err(|error| {
+            let message = format!("Unable to replicate the partition {replicas} time(s): {error}");
+            MetadataError::new(ErrorCode::InvalidReplicationFactor, message)
+        })?;
+        let mut placer = Cow::Borrowed(&self.placement);
+        let mut full = self.overfilled_by(&even);
+        while let Some(fewer) = full.and_then(|it| placer.without(it.id, replicas))
+            && let Ok(assigned) = assign(&fewer)
+        {
+            full = self.overfilled_by(&assigned);
+            if full.is_none() {
+                return Ok(assigned);
+            }
+            placer = Cow::Owned(fewer);
+        }
+        Ok(even)
     }
 
     /// Uses the replicas that the request assigns to the next partitions, from number `first` on.
@@ -97,7 +119,7 @@ impl<'a> PartitionPlan<'a> {
     /// An error if the cluster would exceed its partition limit, or a broker its replica limit. Internal topics are
     /// exempt, because groups and transactions cannot work without them.
     pub(super) fn check_limits(
-        &mut self,
+        &self,
         topic: &str,
         additional: &[PartitionAssignment],
     ) -> Result<(), MetadataError> {
@@ -112,31 +134,34 @@ impl<'a> PartitionPlan<'a> {
                 self.limits.partitions_total_max
             )));
         }
-        let replicas = additional.iter().flat_map(|it| &it.replicas);
-        for (id, added) in count_by_broker(replicas) {
-            let limit = self.image.broker(id).map_or(0, |it| it.replicas_max) as usize;
-            // A broker has at most one replica of each partition, so there is usually no need to count.
-            if limit == 0 || total <= limit {
-                continue;
-            }
-            let count = self.replicas_of(id) + added;
-            if count > limit {
-                return Err(too_large(&format!(
-                    "broker {id} would have {count} replicas, but has memory for only {limit}: request fewer \
-                     partitions, delete unused topics, or raise the broker's memory limit or ottla.replicas.max"
-                )));
-            }
+        match self.overfilled_by(additional) {
+            Some(OverfilledBroker { id, count, limit }) => Err(too_large(&format!(
+                "broker {id} would have {count} replicas, but has memory for only {limit}: request fewer \
+                 partitions, delete unused topics, or raise the broker's memory limit or ottla.replicas.max"
+            ))),
+            None => Ok(()),
         }
-        Ok(())
+    }
+
+    /// The first broker that these partitions would take beyond its replica limit.
+    fn overfilled_by(&self, additional: &[PartitionAssignment]) -> Option<OverfilledBroker> {
+        let total = self.total.saturating_add(additional.len());
+        let added = count_by_broker(additional.iter().flat_map(|it| &it.replicas));
+        added.into_iter().find_map(|(id, added)| {
+            let limit = self.image.broker(id)?.replicas_max as usize;
+            // A broker has at most one replica of each partition, so there is usually no need to count.
+            let count = (limit != 0 && total > limit).then(|| self.replicas_of(id) + added)?;
+            (count > limit).then_some(OverfilledBroker { id, count, limit })
+        })
     }
 
     /// How many replicas a broker has, including those that the request has added so far.
-    fn replicas_of(&mut self, id: NodeId) -> usize {
-        let existing = self.existing_replicas.get_or_insert_with(|| {
+    fn replicas_of(&self, id: NodeId) -> usize {
+        let existing = self.existing_replicas.get_or_init(|| {
             let partitions = self.image.topics().flat_map(|it| it.partitions.iter());
             count_by_broker(partitions.flat_map(|it| it.replicas.iter()))
         });
-        let counts = [&*existing, &self.added_replicas];
+        let counts = [existing, &self.added_replicas];
         counts.iter().filter_map(|it| it.get(&id)).sum()
     }
 

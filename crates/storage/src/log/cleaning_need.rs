@@ -29,6 +29,16 @@ impl Log {
         self.need_by_key(Offset::ZERO, now_ms, stable_end)
     }
 
+    /// Closes the active segment of a compacted log if its oldest record is older than `max.compaction.lag.ms`. Otherwise only
+    /// the next append would close it, and compaction reads only closed segments.
+    pub fn close_segment_to_compact(&self, now_ms: i64) {
+        let inner = &mut *self.shared.inner.lock();
+        let age_ms = now_ms.saturating_sub(inner.active().first_append_ms);
+        if inner.config.compact && age_ms > inner.config.max_compaction_lag_ms {
+            self.shared.roll_now(inner);
+        }
+    }
+
     /// The need, if the records below `from` were compacted already.
     pub(super) fn need_by_key(
         &self,
