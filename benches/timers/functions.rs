@@ -37,7 +37,10 @@ fn order(number: u64) -> String {
     )
 }
 
-async fn start(kind: BrokerKind, settings: BrokerSettings) -> (ClusterProcesses, Client) {
+pub(crate) async fn start(
+    kind: BrokerKind,
+    settings: BrokerSettings,
+) -> (ClusterProcesses, Client) {
     let cluster = tokio::task::block_in_place(|| ClusterProcesses::start_kind(kind, 3, settings))
         .expect("the brokers start");
     let client = connect_to(&cluster.bootstrap()).await;
@@ -60,7 +63,7 @@ async fn fill(client: &Client, partition: &TopicPartition, records: u64) {
     }
 }
 
-async fn define(client: &Client, program: &str) {
+pub(crate) async fn define(client: &Client, program: &str) {
     let configs = [
         ("ottla.function.topic", "in"),
         ("ottla.function.to", "out"),
@@ -87,47 +90,63 @@ pub(crate) async fn filter(records: u64) {
         if streams.is_none() {
             define(&client, FILTER).await;
         }
-        let mut sample = async |percent: u64| loop {
-            let done = 2 * end_offsets(&client, "out", 1).await[0].unsigned_abs();
-            if done * 100 >= records * percent {
-                let brokers = cluster.brokers();
-                let workers = brokers
-                    .iter()
-                    .flat_map(|it| it.children())
-                    .chain(streams.as_ref().map(|it| it.id()));
-                let of_program: Duration = workers
-                    .filter_map(|it| ResourceUsage::of(it).ok())
-                    .map(|it| it.cpu)
-                    .sum();
-                let of_brokers: Duration = brokers
-                    .iter()
-                    .filter_map(|it| it.usage().ok())
-                    .map(|it| it.cpu)
-                    .sum();
-                break (done, Instant::now(), of_brokers, of_program);
-            }
-            sleep(Duration::from_millis(200)).await;
-        };
-        let (first, last) = (sample(50).await, sample(95).await);
-        let (count, brokers, program) = (
-            (last.0 - first.0) as f64,
-            last.2.saturating_sub(first.2),
-            last.3.saturating_sub(first.3),
+        let label = format!("{kind:?}");
+        rates.push(
+            rate(
+                &label,
+                (&mut cluster, &client),
+                streams.as_ref().map(|it| it.id()),
+                (records, 2),
+            )
+            .await,
         );
-        let (rate, speed) = (
-            count / (brokers + program).as_secs_f64(),
-            count / (last.1 - first.1).as_secs_f64(),
-        );
-        println!(
-            "{kind:?}: {rate:.0} records per CPU second (brokers {brokers:.1?}, program {program:.1?}), {speed:.0} records/s"
-        );
-        rates.push(rate);
     }
     println!(
         "records of {} bytes; ratio {:.2}",
         order(records).len(),
         rates[1] / rates[0]
     );
+}
+
+/// Prints and returns the records per CPU second in the second half of a backlog. One in `share` records reaches the topic `out`.
+pub(crate) async fn rate(
+    label: &str,
+    (cluster, client): (&mut ClusterProcesses, &Client),
+    streams: Option<u32>,
+    (records, share): (u64, u64),
+) -> f64 {
+    let mut sample = async |percent: u64| loop {
+        let done = share * end_offsets(client, "out", 1).await[0].unsigned_abs();
+        if done * 100 >= records * percent {
+            let brokers = cluster.brokers();
+            let workers = brokers.iter().flat_map(|it| it.children()).chain(streams);
+            let of_program: Duration = workers
+                .filter_map(|it| ResourceUsage::of(it).ok())
+                .map(|it| it.cpu)
+                .sum();
+            let of_brokers: Duration = brokers
+                .iter()
+                .filter_map(|it| it.usage().ok())
+                .map(|it| it.cpu)
+                .sum();
+            break (done, Instant::now(), of_brokers, of_program);
+        }
+        sleep(Duration::from_millis(200)).await;
+    };
+    let (first, last) = (sample(50).await, sample(95).await);
+    let (count, brokers, program) = (
+        (last.0 - first.0) as f64,
+        last.2.saturating_sub(first.2),
+        last.3.saturating_sub(first.3),
+    );
+    let (rate, speed) = (
+        count / (brokers + program).as_secs_f64(),
+        count / (last.1 - first.1).as_secs_f64(),
+    );
+    println!(
+        "{label}: {rate:.0} records per CPU second (brokers {brokers:.1?}, program {program:.1?}), {speed:.0} records/s"
+    );
+    rate
 }
 
 fn report(what: &str, mut times: Vec<Duration>) {

@@ -7,6 +7,7 @@
 mod conditional;
 mod delays;
 mod functions;
+mod state;
 mod tenants;
 
 use clap::Parser;
@@ -39,6 +40,12 @@ enum Measurement {
     },
     /// The latency through a function at 1,000 records a second, and that of producers while a function loops
     Function,
+    /// The CPU time of a stateful function, against one without state and Kafka Streams, and its time to fail over
+    State {
+        /// How many records of 200 bytes each run has
+        #[arg(long, default_value_t = 4_000_000)]
+        records: u64,
+    },
     /// The requests per second of a push subscription
     Push,
     /// The rate of a tenant against its limit, with the load on one broker and on three
@@ -69,6 +76,7 @@ async fn main() {
         Measurement::Conditional => conditional::measure(&start().await.0).await,
         Measurement::Filter { records } => Box::pin(functions::filter(records)).await,
         Measurement::Function => Box::pin(functions::latency()).await,
+        Measurement::State { records } => Box::pin(state::measure(records)).await,
         Measurement::Push => Box::pin(functions::push(300_000)).await,
         Measurement::TenantRate => tokio::task::block_in_place(tenants::rate),
         Measurement::TenantNeighbor { limit } => {

@@ -1,7 +1,8 @@
-"""Orders are written to a topic, and queries are answered by a projection in SQLite."""
+"""Orders are written to a topic, and queries are answered by a projection in SQLite, or by one that the brokers keep."""
 
 import contextlib
 import sqlite3
+from functools import partial
 
 from common import lookups, records, workers
 from common.lab import Lab, check, run, say, until
@@ -20,16 +21,32 @@ def project(lab: Lab, topic: str, database: str) -> None:
     workers.finish(workers.start(lab, "projector.py", topic, database, "database" if lab.has_safeguard else "group"))
 
 
-def compare(lab: Lab, topic: str, database: str, claim: str) -> None:
-    """Checks the rows against totals that are computed directly from the topic."""
+def totals_of(lab: Lab, topic: str) -> dict[str, tuple[int, int]]:
+    """Computes the orders and the cents of each customer directly from the topic."""
     totals: dict[str, tuple[int, int]] = {}
     for record in records.read(lab.bootstrap, topic):
         orders, cents = totals.get(records.key(record), (0, 0))
         totals[records.key(record)] = (orders + 1, cents + records.value(record)["cents"])
+    return totals
+
+
+def compare(lab: Lab, topic: str, database: str, claim: str) -> None:
+    totals = totals_of(lab, topic)
     with contextlib.closing(sqlite3.connect(lab.directory / database)) as connection:
         rows = {name: (orders, cents) for name, orders, cents in connection.execute("SELECT * FROM customers")}
     in_rows, in_log = (sum(orders for orders, _ in it.values()) for it in (rows, totals))
     check(rows == totals, f"{claim} ({in_log} orders)", f"{database} counts {in_rows}")
+
+
+def compare_lookups(lab: Lab, claim: str) -> None:
+    """The function lags a little, so this waits until it has counted each customer's orders."""
+    def totals(customer: str, orders: int) -> tuple[int, int] | None:
+        state = lookups.newest(lab.registry, "customers", customer)
+        return (state["orders"], state["cents"]) if state and state["orders"] >= orders else None
+
+    expected = totals_of(lab, "orders")
+    found = {name: until(f"the orders of {name} are counted", partial(totals, name, orders)) for name, (orders, _) in expected.items()}
+    check(found == expected, claim, found)
 
 
 def example(lab: Lab) -> None:
@@ -39,6 +56,9 @@ def example(lab: Lab) -> None:
     lab.ottla("topic", "create", "orders.by-id", "-p", "3", "-c", "cleanup.policy=compact", "-c", "ottla.key.index=latest")
     lab.ottla("function", "create", "by-id", "--topic", "orders", "--to", "orders.by-id", "--from", "earliest",
               "--jq", ".value.customer = .key | .key = (.value.id | tostring)")
+    # Nor do the totals of each customer: a stateful function keeps them in its target.
+    lab.ottla("function", "create", "customers", "--topic", "orders", "--to", "customers", "--stateful",
+              "--jq", ".value = {orders: ((.previous.orders // 0) + 1), cents: ((.previous.cents // 0) + .value.cents)}")
 
     place_orders(lab, range(1, 101))
     project(lab, "orders", "live.db")
@@ -61,6 +81,10 @@ def example(lab: Lab) -> None:
 
     wrong = [it for it in range(1, 151) if customer_of(it) != CUSTOMERS[it % len(CUSTOMERS)]]
     check(not wrong, "one request finds each order by its ID", wrong)
+
+    compare_lookups(lab, "the totals of the stateful function equal the log")
+    lab.ottla("function", "rebuild", "customers", "--yes")
+    compare_lookups(lab, "they are the same after a rebuild")
 
 
 if __name__ == "__main__":

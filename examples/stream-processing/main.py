@@ -9,6 +9,7 @@ from typing import Mapping, Sequence
 
 from confluent_kafka import Producer
 
+import functions
 import shop
 from common import jvm
 from common.lab import CannotRun, Lab, check, free_port, run, say, until
@@ -26,6 +27,7 @@ def main(lab: Lab) -> None:
     streams_jars, flink_jars = (jvm.classpath(HERE / it / "pom.xml") for it in ("kafka-streams", "flink"))
     lab.start_cluster()
     lab.ottla("topic", "create", *INPUTS, "results.kafka-streams", "results.flink", "--partitions", str(PARTITIONS))
+    functions.create(lab, PARTITIONS)
     grace = GRACE_SECONDS if lab.has_safeguard else 0
     say(f"Kafka Streams and Flink are starting, with a grace period of {grace} s.")
     engines = [start_kafka_streams(lab, streams_jars, grace), start_flink(lab, flink_jars, grace)]
@@ -53,11 +55,16 @@ def main(lab: Lab) -> None:
         verdicts = "".join(f"{'equal' if it.get(query) == rows else 'DIFFERENT':15}" for it in found.values())
         say(f"{query:17}{len(rows):4}  {example:29}{verdicts.rstrip()}")
     say("")
+    of_functions = functions.results(lab)
+    for query, counted in of_functions.items():
+        check(counted == expected[query], f"the {query} of the stateful functions equals the one computed directly", counted)
     for engine in engines:
         wrong = ", ".join(it for it, rows in expected.items() if found[engine.name].get(it) != rows)
         check(not wrong, f"the results of {engine.name} equal those computed directly", f"these differ: {wrong}")
         written, orders = sum(query == "transform" for query, _, _ in engine.records()), len(expected["transform"])
         check(written == orders, f"{engine.name} has transformed each order exactly once", f"{written} for {orders}")
+        is_same = all(found[engine.name].get(query) == counted for query, counted in of_functions.items())
+        check(is_same, f"{engine.name} and the stateful functions agree")
 
 
 def send(producer: Producer, events: list[shop.Event]) -> None:

@@ -228,7 +228,7 @@ impl Pair {
             (result, writer.join().expect("it does not panic"))
         });
         assert_eq!(result.code, Some(0), "{result}");
-        result.expect_error_text("these jobs now run here: acme.double, acme.push");
+        result.expect_error_text("these jobs now run here: acme.count, acme.double, acme.push");
         eprint!("{}", result.stderr);
         self.acknowledged.extend(acknowledged);
         std::mem::swap(&mut self.primary, &mut self.standby);
@@ -327,13 +327,18 @@ impl Pair {
         self.state
             .check_definitions(&restored, Some(CopyMethod::ObjectStore));
         let site = &restored.site;
-        for job in ["acme.double", "forward.acme.later"] {
+        for job in ["acme.count", "acme.double", "forward.acme.later"] {
             site.wait_for(&format!("job describe {job}"), "paused");
             site.run(&format!("job resume {job}"));
         }
-        site.run("produce acme.in --value 21");
+        site.run("produce acme.in --key use --value 21");
         site.run("produce acme.later --value due --delay 1s");
-        for (topic, value) in [("acme.out", "42"), ("acme.now", "due")] {
+        let count = (self.primary.site.values("acme.counts").len() + 1).to_string();
+        for (topic, value) in [
+            ("acme.counts", &*count),
+            ("acme.out", "42"),
+            ("acme.now", "due"),
+        ] {
             let expected = [self.primary.site.values(topic), vec![value.to_owned()]].concat();
             eventually("the job continues", || site.values(topic) == expected);
         }

@@ -20,7 +20,7 @@ use crate::shell::{self, CommandResult};
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
 /// The simulator's options for its workloads. The help of `--workload` describes them.
-const WORKLOAD_OPTIONS: [&str; 16] = [
+const WORKLOAD_OPTIONS: [&str; 17] = [
     "--workload=groups",
     "--workload=queue",
     "--workload=witness",
@@ -33,6 +33,7 @@ const WORKLOAD_OPTIONS: [&str; 16] = [
     "--workload=placement",
     "--workload=jobs",
     "--workload=functions",
+    "--workload=state",
     "--workload=captures",
     "--workload=links",
     "--workload=growth",
@@ -73,7 +74,7 @@ pub(crate) struct SimArgs {
     /// with power cuts while records are only in write-ahead logs; `lasting`: a fault stays while new clients work;
     /// `placement`: the balancer with a full disk and a broker that never returns;
     /// `jobs`: short runs with delayed records, retries and
-    /// expected offsets; `functions`: short runs with a function and a push subscription;
+    /// expected offsets; `functions`: short runs with a function and a push subscription; `state`: the same with a stateful function;
     /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers;
     /// `growth`: a topic that grows while a group reads it; `everything`: all features at once, with a standby cluster
     #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = workloads())]

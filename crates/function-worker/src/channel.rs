@@ -8,6 +8,7 @@ use ottla_job_rules::function::frames::{
     FunctionResult, ITEM_BYTES, RESPONSE_BYTES, RecordOutcome, WorkerBatch, check_results, frame,
     outcomes_frame, shortened,
 };
+use ottla_job_rules::function::state::StateChain;
 use ottla_platform::child::{CpuLimit, Stopwatch};
 use ottla_protocol::records::Record;
 
@@ -31,6 +32,7 @@ pub(crate) struct Channel {
     begun: Stopwatch,
     /// The last is that of the current record.
     outcomes: Vec<RecordOutcome>,
+    states: StateChain,
     response_bytes: usize,
     record_bytes: usize,
 }
@@ -64,6 +66,7 @@ impl Channel {
             batch: WorkerBatch::default(),
             begun: Stopwatch::start(),
             outcomes: Vec::new(),
+            states: StateChain::default(),
             response_bytes: 0,
             record_bytes: 0,
         }
@@ -83,6 +86,12 @@ impl Channel {
     pub(crate) fn advance(&mut self) -> io::Result<bool> {
         self.cpu.restart();
         self.response_bytes += std::mem::take(&mut self.record_bytes);
+        if let Some(at) = self.outcomes.len().checked_sub(1)
+            && let Some(previous) = self.batch.previous.get(at)
+        {
+            self.states
+                .push(previous, &self.batch.records[at], &self.outcomes[at]);
+        }
         let is_complete = self.outcomes.len() == self.batch.records.len()
             || self.response_bytes >= RESPONSE_BYTES
             || self.begun.elapsed() >= BATCH_TIME_MAX;
@@ -104,11 +113,12 @@ impl Channel {
             };
             let batch = WorkerBatch::decode(body).filter(|it| !it.records.is_empty());
             self.batch = batch.ok_or_else(|| io::Error::other("the batch is malformed"))?;
-            self.begun = Stopwatch::start();
+            (self.begun, self.states) = (Stopwatch::start(), StateChain::default());
             crate::log::begin_batch();
         }
         self.outcomes.push(Ok(Vec::new()));
-        let pieces = self.record().map_or(1, cpu_pieces);
+        let state_bytes = self.previous().map_or(0, |it| it.len());
+        let pieces = self.record().map_or(1, |it| cpu_pieces(it, state_bytes));
         if pieces != self.cpu_pieces {
             (self.cpu_pieces, self.cpu) = (pieces, CpuLimit::new(self.record_cpu * pieces));
         }
@@ -119,6 +129,15 @@ impl Channel {
     /// Returns `None` before the first record.
     pub(crate) fn record(&self) -> Option<&Record> {
         self.batch.records.get(self.outcomes.len().checked_sub(1)?)
+    }
+
+    /// The state of the current record's key, if it has one.
+    pub(crate) fn previous(&self) -> Option<Bytes> {
+        self.states.resolve(
+            self.batch
+                .previous
+                .get(self.outcomes.len().checked_sub(1)?)?,
+        )
     }
 
     /// Adds a result to the current record.
@@ -158,9 +177,9 @@ impl Channel {
     }
 }
 
-fn cpu_pieces(record: &Record) -> u32 {
+fn cpu_pieces(record: &Record, state_bytes: usize) -> u32 {
     let parts = [&record.key, &record.value].into_iter().flatten();
-    let bytes: usize = parts.map(Bytes::len).sum();
+    let bytes = state_bytes + parts.map(Bytes::len).sum::<usize>();
     bytes.div_ceil(CPU_PIECE_BYTES).clamp(1, CPU_PIECES_MAX) as u32
 }
 
@@ -186,7 +205,7 @@ mod tests {
                 value: Some(vec![0; value_bytes].into()),
                 headers: Vec::new(),
             };
-            assert_eq!(cpu_pieces(&record), expected);
+            assert_eq!(cpu_pieces(&record, 0), expected);
         }
     }
 }

@@ -10,6 +10,8 @@
 
 use ottla_protocol::Offset;
 
+use crate::function::resume::StateMark;
+
 /// With more stretches, new records wait until the clock has caught up.
 pub(crate) const STRETCHES_MAX: usize = 8;
 /// If the clock is at most this far behind the mark, new records wait instead of beginning a stretch.
@@ -44,6 +46,8 @@ pub struct Position {
     pub(crate) seen: Offset,
     /// There is at least one. Their offsets ascend, and their marks descend. Records before the first count as delivered.
     pub(crate) stretches: Vec<Stretch>,
+    /// Only a stateful function has it. It stays as it is when the offsets change, so that the function notices the change.
+    pub state: Option<StateMark>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -71,6 +75,7 @@ impl Position {
                 from: offset,
                 mark: Timer::FIRST,
             }],
+            state: None,
         }
     }
 
@@ -154,6 +159,7 @@ impl Position {
         Position {
             seen,
             stretches: self.stretches.iter().map(stretch).collect(),
+            state: self.state,
         }
     }
 }

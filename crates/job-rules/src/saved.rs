@@ -1,19 +1,22 @@
 //! A position as the committed offset of the job's group. The offset is the position's `seen`, and the metadata is text:
 //!
 //! ```text
-//! 1 TOPIC_ID PRODUCER_ID:EPOCH FROM:DUE:OFFSET…
+//! 1 TOPIC_ID PRODUCER_ID:EPOCH FROM:DUE:OFFSET… [state=NEXT:START:LAST:IS_TOMBSTONE]
 //! ```
 //!
 //! The first word is the version. There is one triple for each stretch. The producer and its epoch name the transaction
-//! that has committed the position, so that a backup can leave out the output of later ones.
+//! that has committed the position, so that a backup can leave out the output of later ones. The last word is the
+//! [`StateMark`] of a stateful function.
 
 use std::fmt::Write;
 
 use ottla_protocol::{Offset, ProducerEpoch};
 
+use crate::function::resume::StateMark;
 use crate::position::{Position, STRETCHES_MAX, Stretch, Timer};
 
 const VERSION: &str = "1";
+const STATE: &str = " state=";
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SavedPosition {
@@ -32,11 +35,25 @@ impl SavedPosition {
             write!(text, " {from}:{}:{}", mark.due_ms, mark.offset)
                 .expect("a string takes any text");
         }
+        if let Some(StateMark {
+            next,
+            start,
+            last,
+            is_tombstone,
+        }) = self.position.state
+        {
+            write!(text, "{STATE}{next}:{start}:{last}:{is_tombstone}")
+                .expect("a string takes any text");
+        }
         text
     }
 
     /// Returns `None` if the metadata is not a position.
     pub fn decode(offset: Offset, metadata: &str) -> Option<SavedPosition> {
+        let (metadata, state) = match metadata.split_once(STATE) {
+            Some((rest, word)) => (rest, Some(state_mark(word)?)),
+            None => (metadata, None),
+        };
         let mut words = metadata.split(' ');
         words.next().filter(|it| *it == VERSION)?;
         let topic_id = words.next()?.to_owned();
@@ -58,6 +75,7 @@ impl SavedPosition {
         let mut position = Position {
             seen: offset.max(stretches.last()?.from),
             stretches,
+            state,
         };
         // A restore from the object store lowers the offset to the end of the restored log, and keeps the metadata.
         if position.seen > offset {
@@ -72,6 +90,17 @@ impl SavedPosition {
             position,
         })
     }
+}
+
+fn state_mark(word: &str) -> Option<StateMark> {
+    let mut parts = word.splitn(4, ':');
+    let mut offset = || parts.next()?.parse().ok().map(Offset);
+    Some(StateMark {
+        next: offset()?,
+        start: offset()?,
+        last: offset()?,
+        is_tombstone: parts.next()?.parse().ok()?,
+    })
 }
 
 /// The position that a committed offset stands for in the topic with this ID. An offset without metadata comes from a
@@ -99,6 +128,24 @@ mod tests {
         let saved = SavedPosition::decode(Offset(10), TEXT).unwrap();
         assert_eq!(saved.encode(), TEXT);
         assert_eq!(position_in("abc", Offset(10), TEXT), Some(saved.position));
+    }
+
+    #[test]
+    fn the_mark_of_a_stateful_function_outlasts_a_lowered_offset() {
+        let text = format!("{TEXT} state=10:0:-1:false");
+        assert_eq!(
+            SavedPosition::decode(Offset(10), &text).unwrap().encode(),
+            text
+        );
+        let lowered = position_in("abc", Offset(3), &text).unwrap();
+        assert_eq!(
+            (lowered.seen(), lowered.state.unwrap().next),
+            (Offset(3), Offset(10))
+        );
+        assert_eq!(
+            position_in("abc", Offset(10), &format!("{TEXT} state=10:0")),
+            None
+        );
     }
 
     #[test]

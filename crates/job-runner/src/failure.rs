@@ -2,7 +2,9 @@
 
 use std::io;
 
+use ottla_client::consumer::LookupError;
 use ottla_client::{ClientError, TopicPartition};
+use ottla_job_rules::function::resume::StateConflict;
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::function::WorkerError;
@@ -47,6 +49,20 @@ pub(crate) enum JobError {
         "the offset of group {0} has unknown metadata: pause the job, and reset or delete its offsets"
     )]
     UnknownPosition(String),
+    #[error("the state in {0} cannot be looked up: {1}")]
+    NoState(TopicPartition, Box<LookupError>),
+    #[error("topic {0} has been created again")]
+    NewTarget(String),
+    #[error(
+        "the state in {target} cannot be trusted, because {conflict}: compute it again with `ottla function rebuild`, or keep it \
+         and continue at offset {} with `ottla function keep-state`",
+        .kept_position.0
+    )]
+    DoubtfulState {
+        target: TopicPartition,
+        conflict: StateConflict,
+        kept_position: (Offset, String),
+    },
 }
 
 impl JobError {
@@ -61,10 +77,13 @@ impl JobError {
             JobError::SchemaDenied { .. }
             | JobError::InvalidFilter(_)
             | JobError::NoTarget(_)
+            | JobError::DoubtfulState { .. }
             | JobError::UnknownPosition(_) => true,
             JobError::Io(_)
             | JobError::Unreadable { .. }
             | JobError::NoRecords(..)
+            | JobError::NoState(..)
+            | JobError::NewTarget(_)
             | JobError::NoLeader(_)
             | JobError::LeaderChanged(_)
             | JobError::NoMajority(_)

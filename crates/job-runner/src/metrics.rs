@@ -33,6 +33,8 @@ pub(crate) struct JobMetrics {
     pub(crate) function_skipped: Counter,
     pub(crate) function_expired: Counter,
     pub(crate) function_results: Counter,
+    pub(crate) states_cached: Counter,
+    pub(crate) states_looked_up: Counter,
     /// In the order of [`WORKER_ENDS`].
     pub(crate) worker_ends: [Counter; 3],
     /// In the order of [`PUSH_OUTCOMES`].
@@ -154,6 +156,13 @@ impl JobRunner {
             .sample(&[("outcome", "skipped")], all.function_skipped.get())
             .sample(&[("outcome", "expired")], all.function_expired.get());
         page.sample("ottla_function_results_total", all.function_results.get());
+        page.family("ottla_function_state_reads_total")
+            .sample(&[("from", "cache")], all.states_cached.get())
+            .sample(&[("from", "target")], all.states_looked_up.get());
+        page.sample(
+            "ottla_function_state_cache_bytes",
+            self.state_memory.used_bytes(),
+        );
         page.sample("ottla_function_workers", workers);
         page.sample("ottla_function_worker_queue", waiting);
         let mut family = page.family("ottla_function_worker_failures_total");

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::capture::{self, Captures};
 use crate::clients::ClientPool;
 use crate::defined::{self, JobTasks};
-use crate::function::WorkerPool;
+use crate::function::{StateMemory, WorkerPool};
 use crate::host::JobHost;
 use crate::instance::Instance;
 use crate::metrics::JobMetrics;
@@ -47,6 +47,7 @@ pub(crate) struct JobRunner {
     pub(crate) metrics: JobMetrics,
     pub(crate) host: Arc<dyn JobHost>,
     pub(crate) workers: WorkerPool,
+    pub(crate) state_memory: StateMemory,
     pub(crate) captures: Captures,
     /// Each push subscription holds a read lock while it has records to acknowledge.
     pub(crate) pushing: RwLock<()>,
@@ -63,6 +64,7 @@ impl Service for JobService {
             clients: ClientPool::new(context.relay),
             host: Arc::clone(&self.0),
             workers: WorkerPool::new(context.broker.config.jobs.workers_max),
+            state_memory: StateMemory::new(context.broker.config.log.memory_budget_bytes),
             captures: Captures::new(&context.broker.config.jobs.capture),
             pushing: RwLock::new(()),
             broker: context.broker,

@@ -84,6 +84,14 @@ pub enum PlantedBug {
     OffsetsCopiedAtOnce,
     /// The results that a function has produced for a record are written although the record has failed.
     FailedResultsKept,
+    /// A stateful function keeps its cache after its transaction has failed.
+    CacheSurvivesAbort,
+    /// A stateful function reads its target before its predecessor's transaction has ended.
+    StateReadBeforeFencing,
+    /// A stateful function takes a key whose lookup has failed for one without state.
+    FailedLookupIsNull,
+    /// A stateful function continues at its group's offset, although its target has later results.
+    StateFollowsGroupOffset,
     /// A pushed record is accepted before the endpoint has responded.
     AcceptedBeforeResponse,
     /// A capture commits its files although the table's offsets have changed since it began them.
@@ -156,7 +164,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 64] = [
+        pub const ALL: [PlantedBug; 68] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -196,6 +204,10 @@ mod sim {
             PlantedBug::EpochsNotForgotten,
             PlantedBug::OffsetsCopiedAtOnce,
             PlantedBug::FailedResultsKept,
+            PlantedBug::CacheSurvivesAbort,
+            PlantedBug::StateReadBeforeFencing,
+            PlantedBug::FailedLookupIsNull,
+            PlantedBug::StateFollowsGroupOffset,
             PlantedBug::AcceptedBeforeResponse,
             PlantedBug::OffsetsNotCompared,
             PlantedBug::DeletedAfterUnknownOutcome,
@@ -275,6 +287,10 @@ mod sim {
                 PlantedBug::EpochsNotForgotten => "epochs-not-forgotten",
                 PlantedBug::OffsetsCopiedAtOnce => "offsets-copied-at-once",
                 PlantedBug::FailedResultsKept => "failed-results-kept",
+                PlantedBug::CacheSurvivesAbort => "cache-survives-abort",
+                PlantedBug::StateReadBeforeFencing => "state-read-before-fencing",
+                PlantedBug::FailedLookupIsNull => "failed-lookup-is-null",
+                PlantedBug::StateFollowsGroupOffset => "state-follows-group-offset",
                 PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
                 PlantedBug::OffsetsNotCompared => "offsets-not-compared",
                 PlantedBug::DeletedAfterUnknownOutcome => "deleted-after-unknown-outcome",

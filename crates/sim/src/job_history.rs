@@ -50,6 +50,19 @@ pub struct FunctionHistory {
     /// The records that the endpoint has accepted, and the dead letters of the push subscription.
     pub pushed: BTreeSet<RecordValue>,
     pub push_dead_letters: BTreeSet<RecordValue>,
+    /// For a stateful function, by key: the values of the source and the results that have arrived, each in their order.
+    pub applied: BTreeMap<u64, Vec<RecordValue>>,
+    pub states: BTreeMap<u64, Vec<Option<u64>>>,
+}
+
+/// What the simulated stateful program makes of a record: no result, a tombstone, or a number that depends on the order of
+/// all records of the key.
+pub fn next_state(previous: Option<u64>, value: RecordValue) -> Option<Option<u64>> {
+    match value % 17 {
+        0 | 1 => None,
+        2 => Some(None),
+        _ => Some(Some((previous.unwrap_or(0) * 31 + value) % 1_000_000_007)),
+    }
 }
 
 /// What the simulated program does with a record.

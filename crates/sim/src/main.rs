@@ -26,6 +26,7 @@ fn main() -> std::process::ExitCode {
         ("placement", RunFocus::Placement),
         ("jobs", RunFocus::Jobs),
         ("functions", RunFocus::Functions),
+        ("state", RunFocus::State),
         ("captures", RunFocus::Captures),
         ("links", RunFocus::Links),
         ("growth", RunFocus::Growth),

@@ -3,7 +3,7 @@
 import os
 import subprocess
 from pathlib import Path
-from typing import Any
+from typing import Any, Sequence
 from urllib.request import urlopen
 
 from common import confinement, records
@@ -39,10 +39,11 @@ def create_keys(directory: Path) -> None:
 
 
 class Cluster:
-    def __init__(self, lab: Lab, name: str, size: int, program: str | None = None, is_confined: bool = False) -> None:
+    def __init__(self, lab: Lab, name: str, size: int, program: str | None = None, is_confined: bool = False, more: Sequence[str] = ()) -> None:
+        self.more = more
         self.lab, self.name, self.directory = lab, name, lab.directory / name
         for folder in ["store", "lake"]:
-            (self.directory / folder).mkdir(parents=True)
+            (self.directory / folder).mkdir(parents=True, exist_ok=True)
         self.port = free_port([base + index for base in (0, 10, 20) for index in range(size)])
         self.bootstrap = ",".join(f"127.0.0.1:{self.port + it}" for it in range(size))
         self.registry = f"http://127.0.0.1:{self.port + 10}"
@@ -59,7 +60,7 @@ class Cluster:
 
     def _spawn(self, index: int) -> subprocess.Popen[bytes]:
         port, keys = self.port + index, self.lab.directory
-        settings = [*SETTINGS, f"node.id={index + 1}", f"listeners=CLIENT://127.0.0.1:{port}", f"ottla.remote.url=file://{self.directory}/store"]
+        settings = [*SETTINGS, *self.more, f"node.id={index + 1}", f"listeners=CLIENT://127.0.0.1:{port}", f"ottla.remote.url=file://{self.directory}/store"]
         settings += [f"ssl.keystore.location={keys}/broker.pem", f"ssl.truststore.location={keys}/ca.pem"]
         if self.programs[index] == self.lab.program:
             settings.append(f"ottla.capture.url={self.lake}")

@@ -7,6 +7,8 @@ mod holds;
 mod job_outputs;
 mod jq_functions;
 mod push;
+mod state;
+mod state_copies;
 
 use ottla_tests::Suite;
 
@@ -19,5 +21,7 @@ pub(crate) fn suite() -> Suite {
     job_outputs::add(&mut suite);
     holds::add(&mut suite);
     push::add(&mut suite);
+    state::add(&mut suite);
+    state_copies::add(&mut suite);
     suite
 }

@@ -18,7 +18,8 @@ use crate::product::upgrade::features::commands::{eventually, table};
 
 const SASL_LISTENER: &str = "SASL_PLAINTEXT";
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-pub(crate) const JOBS: [&str; 4] = [
+pub(crate) const JOBS: [&str; 5] = [
+    "acme.count",
     "acme.double",
     "acme.push",
     "acme.table",
@@ -242,6 +243,7 @@ impl LiveState {
             "topic create acme.later -c ottla.forward.to=acme.now",
             "config alter group acme.workers --set share.auto.offset.reset=earliest",
             "function create acme.double --topic acme.in --to acme.out --jq .value*=2",
+            "function create acme.count --topic acme.in --to acme.counts --stateful --jq .value=(.previous//0)+1",
             &format!(
                 "push create acme.push --topic acme.in --url {}",
                 self.endpoint.url
@@ -333,6 +335,8 @@ impl LiveState {
         let (site, inputs) = (&cluster.site, FIRST_NAME..FIRST_NAME + self.uses);
         let doubled = Vec::from_iter(inputs.clone().map(|it| (2 * it).to_string()));
         eventually(&json!(doubled), || json!(site.values("acme.out")));
+        let counts = Vec::from_iter((1..=self.uses).map(|it| it.to_string()));
+        eventually(&json!(counts), || json!(site.values("acme.counts")));
         let history = site.run("get acme.in use --history --after -1 --partition 0");
         assert_eq!(
             (history.stdout, &*history.stderr),

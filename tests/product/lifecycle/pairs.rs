@@ -14,7 +14,7 @@ use crate::product::common::run::SETTLED_WITHIN;
 
 /// The features that store, move, rewrite, repeat or delete records.
 const FEATURES: &str = "retention compaction transactions tiering growth expected-offsets lookups delays dead-letters \
-                        functions push captures clones backups store-backups mirrors";
+                        functions push captures clones backups store-backups mirrors state";
 
 pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;

@@ -46,7 +46,7 @@ const COMPARISONS: [(&str, &[&str]); 22] = [
 ];
 
 /// The other programs, with their arguments. Their output is kept as text.
-const OTHERS: [&str; 15] = [
+const OTHERS: [&str; 16] = [
     "floors",
     "instructions --system-calls",
     "timers lateness",
@@ -54,6 +54,7 @@ const OTHERS: [&str; 15] = [
     "timers conditional",
     "timers filter",
     "timers function",
+    "timers state",
     "timers push",
     "timers tenant-rate",
     "lookups producing",

@@ -70,6 +70,13 @@ const OF_JOBS: [&str; 5] = [
 ];
 /// The faults of functions and push subscriptions.
 const OF_FUNCTIONS: [&str; 2] = ["failed-results-kept", "accepted-before-response"];
+/// The faults of stateful functions.
+const OF_STATE: [&str; 4] = [
+    "cache-survives-abort",
+    "state-read-before-fencing",
+    "failed-lookup-is-null",
+    "state-follows-group-offset",
+];
 /// The faults of topics that grow, and of the limits of tenants.
 const OF_GROWTH: [&str; 3] = ["cut-at-start", "follower-serves-held", "grants-not-counted"];
 /// The faults of captures.
@@ -113,7 +120,7 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let by_workload: [(&str, &[&str]); 13] = [
+    let by_workload: [(&str, &[&str]); 14] = [
         ("groups", &OF_GROUPS),
         ("queue", &OF_QUEUES),
         ("tiered", &OF_TIERING),
@@ -124,6 +131,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         ("lasting", &OF_LASTING),
         ("jobs", &OF_JOBS),
         ("functions", &OF_FUNCTIONS),
+        ("state", &OF_STATE),
         ("captures", &OF_CAPTURES),
         ("growth", &OF_GROWTH),
         ("links", &OF_LINKS),

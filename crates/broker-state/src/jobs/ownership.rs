@@ -11,6 +11,7 @@ use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::function_state::state_target;
 use ottla_protocol::extensions::job_definition::{
     FUNCTION_WASM, MODULES_TOPIC, dead_letter_topic, job_source, job_targets, keeps_job_user,
     redrive_topic, redrive_topic_name,
@@ -281,7 +282,11 @@ impl<'a> JobResource<'a> {
             JobResource::Group(_) => {
                 let modules = configs.contains_key(FUNCTION_WASM).then_some(MODULES_TOPIC);
                 Some(JobTopics {
-                    sources: [job_source(configs)?].into_iter().chain(modules).collect(),
+                    sources: [job_source(configs)?]
+                        .into_iter()
+                        .chain(modules)
+                        .chain(state_target(configs))
+                        .collect(),
                     targets: job_targets(configs).collect(),
                 })
             }

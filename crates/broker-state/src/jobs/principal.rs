@@ -6,6 +6,7 @@ use ottla_metadata::config::{MirrorConfig, forwarding_targets, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::http_port::http_peer;
 use ottla_network::server::ClientPeer;
+use ottla_protocol::extensions::function_state::state_target;
 use ottla_protocol::extensions::job_definition::{
     FUNCTION_WASM, MODULES_TOPIC, PUSH_SECRET, job_source, job_targets,
 };
@@ -121,7 +122,10 @@ impl JobPrincipal {
         let modules = configs.contains_key(FUNCTION_WASM).then_some(MODULES_TOPIC);
         self.obstacle(
             broker,
-            job_source(configs).into_iter().chain(modules),
+            job_source(configs)
+                .into_iter()
+                .chain(modules)
+                .chain(state_target(configs)),
             job_targets(configs),
         )
     }

@@ -143,9 +143,11 @@ impl Admin<'_> {
                 }
             } else if let Some(needed) = job.written_topics().find(|it| topics.contains(it)) {
                 let needed = escaped(needed);
-                warnings.push(format!(
-                    "job {name} writes to {needed}, and will wait until that topic exists again"
-                ));
+                warnings.push(if job.is_stateful() {
+                    format!("{needed} has the state of function {name}, which will wait until it is rebuilt or restored")
+                } else {
+                    format!("job {name} writes to {needed}, and will wait until that topic exists again")
+                });
             }
         }
         warnings

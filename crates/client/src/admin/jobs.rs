@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use ottla_protocol::extensions::function_state::state_target;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_URL, TABLE_VIEW, WORKER_LOG, capture_writers,
     is_job_secret, job_source, redrive_topic,
@@ -107,6 +108,11 @@ impl Job {
             .split(',')
             .map(str::trim)
             .filter(|_| matches!(self.kind, JobKind::Forward | JobKind::Function))
+    }
+
+    /// Whether it is a function whose target is its state.
+    pub fn is_stateful(&self) -> bool {
+        state_target(&self.configs).is_some()
     }
 
     pub fn dead_letter_topic(&self) -> Option<&str> {

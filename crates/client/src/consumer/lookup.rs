@@ -9,7 +9,7 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use ottla_protocol::extensions::lookup::{
     IndexStatus, LOOKUP_TAG, LookupKind, LookupProblem, LookupReport, LookupRequest,
-    PAGE_RECORDS_MAX, PartitionChoice,
+    PAGE_RECORDS_MAX, PartitionChoice, pack_keys,
 };
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse, TopicName};
@@ -296,6 +296,28 @@ impl Client {
             page = page.merge(ask(key).await?.0, lookup);
         }
         Ok(page)
+    }
+
+    /// Returns the newest record of each of these keys, in the order of their offsets, once `min_offset` can be read and no
+    /// transaction is open. If the page has `more`, the records are too large, and fewer keys must be asked for.
+    pub async fn look_up_many(
+        &self,
+        partition: &TopicPartition,
+        keys: &[Bytes],
+        min_offset: Offset,
+        timeout: Duration,
+    ) -> Result<LookupPage, LookupError> {
+        let lookup = KeyLookup {
+            timeout,
+            min_offset: Some(min_offset),
+            ..KeyLookup::of(pack_keys(keys))
+        };
+        let request = LookupRequest {
+            kind: LookupKind::Many,
+            ..lookup.request(PartitionChoice::Named)
+        };
+        self.topic(&partition.topic, IfMissing::Fail).await?;
+        Ok(self.ask_leader(partition, &lookup, request).await?.0)
     }
 
     /// Asks this broker once for the first encoding, even if it is not known to lead the partition.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::positions::{add_other_partitions, committed, is_share, lookup_offsets};
@@ -44,6 +45,10 @@ pub enum ResetError {
         state: String,
         members: usize,
     },
+    #[error(
+        "function {0} has state, so it must not repeat or omit records: to replay its source, run `ottla function rebuild {0}`"
+    )]
+    OfStatefulFunction(String),
     #[error("{0}")]
     InvalidTarget(String),
     #[error("{partition}: {reason}")]
@@ -56,6 +61,12 @@ pub enum ResetError {
 impl<'a> OffsetReset<'a> {
     /// A group that does not exist will be a consumer group.
     pub async fn of(client: &'a Client, group: &'a str) -> Result<OffsetReset<'a>, ResetError> {
+        if let Some(name) = group.strip_prefix(ID_PREFIX)
+            && let Ok(Some(job)) = client.admin().job(name).await
+            && job.is_stateful()
+        {
+            return Err(ResetError::OfStatefulFunction(job.name));
+        }
         let (is_share, is_new) = match client.admin().describe_group(group).await {
             Ok(group) if group.state == "Empty" => (is_share(&group), false),
             Ok(group) => {

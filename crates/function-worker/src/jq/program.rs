@@ -10,7 +10,9 @@ use jaq_core::load::parse::Def;
 use jaq_core::load::{Arena, File, Loader};
 use jaq_core::{Compiler, Ctx, Exn, Filter, Vars};
 use ottla_job_rules::function::codec::UNKNOWN_KEY;
-use ottla_job_rules::function::frames::{RESULTS_BYTES_MAX, ResultPart, WorkerStart};
+use ottla_job_rules::function::frames::{
+    FunctionResult, RESULTS_BYTES_MAX, ResultPart, WorkerStart,
+};
 
 use super::error::take_unsupported;
 use super::record::{RecordShape, result_of};
@@ -51,6 +53,8 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
         let has_value = channel.record().is_some_and(|it| it.value.is_some());
         let applied = if has_value || start.runs_on_tombstones {
             apply(&program, &mut shape, &mut channel, false)
+        } else if start.previous_format.is_some() {
+            delete_state(&mut channel)
         } else if let Ok(program) = &*of_tombstones {
             apply(program, &mut shape, &mut channel, true)
         } else {
@@ -63,6 +67,20 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
     Ok(())
 }
 
+/// The key of a stateful function never changes, so a tombstone needs no step of the program.
+fn delete_state(channel: &mut Channel) -> Result<(), String> {
+    let Some(record) = channel.record().filter(|_| channel.previous().is_some()) else {
+        return Ok(());
+    };
+    channel.emit(FunctionResult {
+        topic: None,
+        timestamp: record.timestamp,
+        key: ResultPart::Unchanged,
+        value: ResultPart::Null,
+        headers: Some(Vec::new()),
+    })
+}
+
 fn apply(
     program: &Program,
     shape: &mut RecordShape,
@@ -70,7 +88,11 @@ fn apply(
     gives_tombstones: bool,
 ) -> Result<(), String> {
     let record = channel.record().expect("the channel has advanced").clone();
-    let input = shape.input((&channel.batch.topic, channel.batch.partition), &record)?;
+    let input = shape.input(
+        (&channel.batch.topic, channel.batch.partition),
+        &record,
+        channel.previous().as_ref(),
+    )?;
     program.run(input.clone(), |output| {
         // A program that removes the key has left nothing to delete.
         if gives_tombstones && matches!(&output, Value::Object(it) if !it.contains_key(&b"key"[..]))

@@ -1,5 +1,5 @@
 //! A record as a jq program sees it: `{key, value, headers, timestamp, source: {topic, partition, offset}}`. With
-//! schemas, `source` also has `key_message` and `value_message`.
+//! schemas, `source` also has `key_message` and `value_message`. For a stateful function, there is also `previous`.
 
 use std::rc::Rc;
 
@@ -23,6 +23,7 @@ pub(super) struct RecordShape {
     pub(super) kept: KeptParts,
     key_format: PartFormat,
     value_format: PartFormat,
+    previous_format: Option<PartFormat>,
     /// The members of the value that the program looks at, if it only selects records.
     value_members: Option<Vec<String>>,
     reader: JsonReader,
@@ -39,6 +40,7 @@ impl RecordShape {
             kept: KeptParts::new(start),
             key_format: start.key_format,
             value_format: start.value_format,
+            previous_format: start.previous_format,
             value_members,
             reader: JsonReader::default(),
             code: start.code.clone(),
@@ -49,6 +51,7 @@ impl RecordShape {
         &mut self,
         (topic, partition): (&str, i32),
         record: &Record,
+        previous: Option<&Bytes>,
     ) -> Result<Value, String> {
         let headers = record
             .headers
@@ -73,6 +76,10 @@ impl RecordShape {
         let (key, of_key) = read(("key", self.key_format), record.key.as_ref(), None)?;
         let members = self.value_members.as_deref();
         let (value, of_value) = read(("value", self.value_format), record.value.as_ref(), members)?;
+        let previous = self
+            .previous_format
+            .map(|it| read(("state of the key", it), previous, None));
+        let (previous, of_previous) = previous.transpose()?.unzip();
         let mut source = Value::object(source);
         for (name, types) in [("key_message", &of_key), ("value_message", &of_value)] {
             if let (Value::Object(members), Some(message)) = (&mut source, &types.message) {
@@ -80,16 +87,20 @@ impl RecordShape {
             }
         }
         set_known_types(KnownTypes {
-            parts: [of_key, of_value],
+            parts: [of_key, of_value, of_previous.unwrap_or_default()],
             code: self.code.clone(),
         });
-        Ok(Value::object([
+        let members = [
             ("key", key),
             ("value", value),
             ("headers", Members::from_iter(headers).into()),
             ("timestamp", record.timestamp.into()),
             ("source", source),
-        ]))
+        ];
+        let all = members
+            .into_iter()
+            .chain(previous.map(|it| ("previous", it)));
+        Ok(Members::from_iter(all.map(|(name, value)| (name.into(), value))).into())
     }
 }
 
@@ -120,6 +131,13 @@ pub(super) fn result_of(
             (b"key", _) => result.key = part()?,
             (b"value", _) => result.value = part()?,
             (b"source", _) | (b"headers" | b"timestamp" | b"topic", Value::Null) => {}
+            (b"previous", _) if is_unchanged() => {}
+            (b"previous", _) if old.is_some() => {
+                return Err(
+                    "a program cannot change .previous: the new state is the .value of the result"
+                        .to_owned(),
+                );
+            }
             (b"headers", _) if is_unchanged() => result.headers = None,
             (b"headers", Value::Object(new)) => {
                 result.headers = Some(changed_headers(record, old, new)?)

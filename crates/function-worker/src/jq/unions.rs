@@ -13,7 +13,8 @@ use super::value::{Members, Value};
 /// The types of the present record, and the text of the program.
 #[derive(Default)]
 pub(super) struct KnownTypes {
-    pub(super) parts: [PartTypes; 2],
+    /// Of the key, the value and the state.
+    pub(super) parts: [PartTypes; 3],
     pub(super) code: Bytes,
 }
 

@@ -13,6 +13,9 @@ use super::key_claims::{GuardedTopics, KeyClaims};
 use crate::placement::TargetPartitions;
 use crate::redriven::note_timestamp;
 
+/// A lookup reads a whole batch.
+const STATE_BATCH_BYTES: usize = 64 << 10;
+
 /// A topic that the function writes to.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct OutputTopic {
@@ -39,6 +42,8 @@ pub struct FunctionRoutes {
     pub dead: Option<OutputTopic>,
     /// It is set if the source or a topic that the results reach is compacted.
     pub guarded: Option<GuardedTopics>,
+    /// Each result stays in the partition of its record, and is looked up later.
+    pub is_stateful: bool,
 }
 
 #[derive(Debug)]
@@ -54,6 +59,7 @@ pub struct FunctionOutput {
     pub batches: BTreeMap<(Option<usize>, usize), Vec<ResultBatch>>,
     pub bytes: usize,
     pub claims: KeyClaims,
+    pub ends_with_tombstone: bool,
     /// That of the source's records.
     pub compression: Option<Compression>,
 }
@@ -70,7 +76,9 @@ impl FunctionRoutes {
     fn partition_in(&self, topic: &OutputTopic, key: Option<&Bytes>, original: &Record) -> usize {
         let is_same = key == original.key.as_ref();
         let key = key.map(|it| &it[..]);
-        if is_same {
+        if self.is_stateful {
+            self.partition
+        } else if is_same {
             topic.partitions.for_same_key(key, self.partition)
         } else {
             topic.partitions.for_new_key(key, self.partition)
@@ -140,9 +148,14 @@ impl FunctionOutput {
             self.batches.entry((target, partition)).or_default(),
             topic.batch_bytes_max.saturating_sub(HEADER_LEN + growth),
         );
+        let wanted_bytes = if routes.is_stateful {
+            room.min(STATE_BATCH_BYTES)
+        } else {
+            room
+        };
         if batches
             .last()
-            .is_none_or(|it| it.builder.uncompressed_size_bytes() + bytes > room)
+            .is_none_or(|it| it.builder.uncompressed_size_bytes() + bytes > wanted_bytes)
         {
             // The producer of a large record may have compressed it too. All clients can read gzip.
             let compression = match self.compression.unwrap_or(Compression::None) {
@@ -169,6 +182,7 @@ impl FunctionOutput {
         );
         batch.offsets.push(original.offset);
         self.bytes += bytes;
+        self.ends_with_tombstone = record.value.is_none();
     }
 }
 
@@ -196,6 +210,7 @@ mod tests {
             partition: 59,
             targets: vec![topic(60), topic(40)],
             guarded: None,
+            is_stateful: false,
             dead: Some(topic(1)),
         }
     }

@@ -581,7 +581,7 @@ fn text_of(data: &[u8], part: RecordPart) -> Result<&str, CodecError> {
     })
 }
 
-fn json_string(text: &str) -> Bytes {
+pub(super) fn json_string(text: &str) -> Bytes {
     serde_json::Value::from(text).to_string().into()
 }
 

@@ -71,6 +71,7 @@ impl Setup {
             key_message: None,
             value_message: None,
             runs_on_tombstones: false,
+            is_stateful: false,
             target_schemas: subjects
                 .filter_map(|it| Some((it.to_owned(), *versions.last()?)))
                 .collect(),

@@ -17,6 +17,7 @@ use ottla_schema::TypeNames;
 use serde::{Deserialize, Serialize};
 
 use super::fields::{FieldReader, put_headers, put_nullable};
+use super::state::PreviousState;
 
 /// The limits for the results of one record.
 pub const RESULTS_MAX: usize = 1000;
@@ -43,6 +44,8 @@ pub struct WorkerStart {
     pub value_format: PartFormat,
     /// Otherwise a tombstone passes only through the steps of a jq program that do not use the value.
     pub runs_on_tombstones: bool,
+    /// Only a stateful function has it. See [`previous_format`](super::state::previous_format).
+    pub previous_format: Option<PartFormat>,
     /// The program belongs to an existing job, so it may have a form that is rejected in a new program.
     pub is_stored: bool,
     /// If a jq program must not take the key from the value, the reason with which it is then rejected.
@@ -56,6 +59,8 @@ pub struct WorkerBatch {
     pub topic: String,
     pub partition: i32,
     pub records: Vec<Record>,
+    /// For a stateful function, the state of each record's key.
+    pub previous: Vec<PreviousState>,
 }
 
 /// The results of a record, or why it has failed.
@@ -188,7 +193,11 @@ impl WorkerStart {
 }
 
 impl WorkerBatch {
-    pub fn frame((topic, partition): (&str, i32), records: &[Record]) -> Vec<u8> {
+    pub fn frame(
+        (topic, partition): (&str, i32),
+        records: &[Record],
+        previous: &[PreviousState],
+    ) -> Vec<u8> {
         frame(records.iter().map(record_bytes).sum(), |to| {
             put_nullable(to, Some(topic.as_bytes()));
             write_varlong(to, partition.into());
@@ -197,6 +206,16 @@ impl WorkerBatch {
                 write_varlong(to, record.offset.0);
                 write_varlong(to, record.timestamp);
                 put_payload(to, record);
+            }
+            write_varlong(to, previous.len() as i64);
+            for state in previous {
+                match state {
+                    PreviousState::After(index) => write_varlong(to, *index as i64),
+                    PreviousState::Given(value) => {
+                        write_varlong(to, -1);
+                        put_nullable(to, value.as_deref());
+                    }
+                }
             }
         })
     }
@@ -214,6 +233,10 @@ impl WorkerBatch {
                     value: from.nullable()?,
                     headers: from.headers()?,
                 })
+            })?,
+            previous: from.list(|from| match usize::try_from(from.number()?) {
+                Ok(index) => Some(PreviousState::After(index)),
+                Err(_) => from.nullable().map(PreviousState::Given),
             })?,
         })
     }

@@ -5,6 +5,7 @@
 //!   [`events`] tells the encoder of a result which types its source has.
 //! - [`failures`] decides what happens to a record that fails.
 //! - [`batches`] collects the output of one transaction, and [`key_claims`] says when a redriven record is outdated.
+//! - [`state`] has the rules for the keys and results of a stateful function, and [`resume`] finds its true position.
 
 pub mod batches;
 pub mod codec;
@@ -14,3 +15,5 @@ pub mod failures;
 pub mod fields;
 pub mod frames;
 pub mod key_claims;
+pub mod resume;
+pub mod state;

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use futures::future::join_all;
+use futures::{StreamExt, TryStreamExt, stream};
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::admin::AppendFailure;
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{Client, TopicPartition};
 use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
 use ottla_job_rules::function::frames::shortened;
+use ottla_job_rules::function::resume::StateMark;
 use ottla_job_rules::position::Position;
 use ottla_platform::work::blocking;
 use ottla_protocol::records::{Batch, ProducerStamp};
@@ -20,6 +22,9 @@ use super::step::{Rejection, RejectionKind};
 use crate::delivery::check_leader;
 use crate::failure::JobError;
 use crate::instance::Instance;
+
+/// A leader recognizes a repetition of this many batches.
+const BATCHES_IN_FLIGHT_MAX: usize = 5;
 
 /// Either error ends the producer.
 pub(super) enum CommitError {
@@ -41,12 +46,14 @@ impl From<JobError> for CommitError {
     }
 }
 
+/// A stateful function has a `mark`, which is brought up to date.
 pub(super) async fn commit(
     job: &Instance,
     (producer, principal): (&mut TransactionalProducer, &JobPrincipal),
     (mut output, routes): (FunctionOutput, &FunctionRoutes),
-    next: Offset,
+    (next, mark): (Offset, Option<&mut StateMark>),
 ) -> Result<(), CommitError> {
+    let ends_with_tombstone = output.ends_with_tombstone;
     let mut guard = RedriveGuard::begin(job, routes, take(&mut output.claims)).await?;
     let (stamp, routes) = (producer.stamp(), routes.clone());
     let built = blocking(move || build(output, &routes, stamp))
@@ -56,19 +63,28 @@ pub(super) async fn commit(
     built
         .iter()
         .try_for_each(|it| check_leader(job, &it.partition))?;
-    let position = job.offset_to_commit(producer, Position::starting_at(next));
     let sending = job.runner.clients.with(principal, async |client| {
         let writing = async {
-            // The position is sent first, so that the targets' consumers wait as briefly as possible.
+            let mut results = &built[..];
+            let mut position = Position::starting_at(next);
+            if let Some(mark) = mark {
+                if let Some(output) = take(&mut results).first() {
+                    mark.last = Box::pin(append_state(client, producer, output)).await?;
+                    mark.is_tombstone = ends_with_tombstone;
+                }
+                mark.next = next;
+                position.state = Some(*mark);
+            }
+            // Otherwise the position is sent first, so that the targets' consumers wait as briefly as possible.
             producer
-                .send_offset(client, &job.name, &position)
+                .send_offset(client, &job.name, &job.offset_to_commit(producer, position))
                 .await
                 .map_err(JobError::from)?;
             if let Some(guard) = &mut guard {
                 return Box::pin(append_guarded(client, producer, &built, guard)).await;
             }
             let results = join_all(Vec::from_iter(
-                built.iter().map(|it| append(client, producer, it)),
+                results.iter().map(|it| append(client, producer, it)),
             ))
             .await;
             results
@@ -125,6 +141,30 @@ async fn append(
         first.get_or_insert(appended.map_err(|it| explained(it, output, offsets))?);
     }
     Ok(first)
+}
+
+/// Returns the offset of the last record. The batches are small, so several are under way once the first has joined the
+/// partition to the transaction.
+async fn append_state(
+    client: &Client,
+    producer: &TransactionalProducer,
+    output: &PartitionOutput,
+) -> Result<Offset, CommitError> {
+    let send = async |(batch, offsets): &(Batch, Vec<Offset>)| {
+        let first = producer.append(client, &output.partition, batch).await;
+        let first = first.map_err(|it| explained(it, output, offsets))?;
+        Ok::<_, CommitError>(first.saturating_add(offsets.len() as i64 - 1))
+    };
+    let (first, others) = output
+        .batches
+        .split_first()
+        .expect("a partition with output has a batch");
+    let last = send(first).await?;
+    let others =
+        stream::iter(Vec::from_iter(others.iter().map(&send))).buffered(BATCHES_IN_FLIGHT_MAX);
+    others
+        .try_fold(last, |_, it| std::future::ready(Ok(it)))
+        .await
 }
 
 /// Writes and checks one partition after the other, in the order that all guards share.

@@ -65,6 +65,15 @@ pub(super) struct StepInput {
 }
 
 impl StepInput {
+    /// The places of the originals whose records are for the worker.
+    pub(super) fn to_run(&self) -> impl Iterator<Item = usize> {
+        (0..self.originals.len()).filter(|at| matches!(self.originals[*at].1, Treatment::Run))
+    }
+
+    pub(super) fn original(&self, at: usize) -> &Record {
+        &self.originals[at].0
+    }
+
     /// Lets the step that begins at `next` continue where this one has ended.
     pub(super) fn pause(mut self, next: Offset) {
         let originals = self.originals.into_iter().map(|it| it.0);
@@ -142,6 +151,24 @@ impl StepPlan {
             is_in_subject,
             are_distinct_events,
         }
+    }
+
+    /// Runs work with a codec that knows the subjects of the topics.
+    pub(super) fn with_codec<T>(
+        &self,
+        schemas: SchemaLookup<'_>,
+        work: impl FnOnce(&FunctionCodec<'_>) -> T,
+    ) -> T {
+        let versions = SubjectVersions {
+            plan: self,
+            known: RefCell::default(),
+        };
+        let is_in_subject = |target: &str, part, name| versions.has(target, part, name);
+        let are_distinct = |part, one: &str, other: &str| {
+            let (registry, source) = (self.image.registry(), &*self.routes.source);
+            are_distinct_events(registry, schemas, (source, part), [one, other])
+        };
+        work(&self.codec(schemas, &is_in_subject, &are_distinct))
     }
 
     /// What happens to the record at this offset, which has failed.
@@ -222,7 +249,7 @@ impl StepPlan {
 
     pub(super) fn output(
         &self,
-        schemas: SchemaLookup<'_>,
+        codec: &FunctionCodec<'_>,
         (input, compression): (&StepInput, Compression),
         outcomes: &[RecordOutcome],
     ) -> StepOutput {
@@ -239,20 +266,7 @@ impl StepPlan {
             dead_letters: 0,
             skipped: Vec::new(),
         };
-        let versions = SubjectVersions {
-            plan: self,
-            known: RefCell::default(),
-        };
-        let is_in_subject = |target: &str, part, name| versions.has(target, part, name);
-        let are_distinct = |part, one: &str, other: &str| {
-            let (registry, source) = (self.image.registry(), &*self.routes.source);
-            are_distinct_events(registry, schemas, (source, part), [one, other])
-        };
-        let (codec, mut outcomes, mut results) = (
-            self.codec(schemas, &is_in_subject, &are_distinct),
-            outcomes.iter(),
-            Vec::new(),
-        );
+        let (mut outcomes, mut results) = (outcomes.iter(), Vec::new());
         for (original, treatment) in &input.originals {
             results.clear();
             let mut convert = |given| {

@@ -18,7 +18,9 @@ use ottla_job_rules::function::failures::{
 use ottla_job_rules::function::key_claims::GuardedTopics;
 use ottla_job_rules::output::codec_for_copies;
 use ottla_job_rules::placement::TargetPartitions;
+use ottla_job_rules::position::Position;
 use ottla_metadata::image::{Configs, MetadataImage};
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
@@ -31,6 +33,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::commit::{CommitError, commit};
 use super::index_by_field::key_objection;
 use super::redrive_guard::guarded_topics;
+use super::state::{self, FunctionState};
+use super::state_cache::StateCache;
+use super::state_position::PositionFinder;
+use super::state_step::StateStep;
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
 use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
@@ -54,6 +60,10 @@ struct FunctionSession {
     saved_at: Instant,
     opened_ms: i64,
     ancestors: AncestorWait,
+    /// The committed position with which the session has begun.
+    opened_at: Position,
+    /// A stateful function has it from its first step on.
+    state: Option<FunctionState>,
 }
 
 /// What outlasts a session.
@@ -72,6 +82,8 @@ struct Progress {
     guarded: Option<(Weak<MetadataImage>, Option<GuardedTopics>)>,
     /// With the time of the next attempt, if there is to be one.
     blocked: Option<(BlockedRecord, Option<Instant>)>,
+    /// Only [`PlantedBug::CacheSurvivesAbort`] sets it.
+    stale_cache: Option<StateCache>,
 }
 
 struct FunctionWork<'a> {
@@ -101,7 +113,7 @@ pub(crate) async fn run(job: Instance) {
                 tracing::debug!(partition = %job.name, group = job.group, %error, "A function has failed, and starts again");
                 let delay = failing.note_error(&error);
                 if failing.is_lasting() {
-                    publish(&job, &settings, (None, &progress), Some(error.to_string()));
+                    publish(&job, &settings, (None, &progress), Some(&error));
                 }
                 sleep(delay).await;
             }
@@ -117,7 +129,14 @@ fn settings_of(job: &Instance) -> Option<DefinedSettings> {
         .and_then(|_| DefinedSettings::read(&job.runner.broker, &job.group))?;
     settings.work = settings
         .work
-        .and_then(|it| check_transactions(&job.runner.broker).map(|()| it));
+        .and_then(|it| check_transactions(&job.runner.broker).map(|()| it))
+        .and_then(|it| {
+            state::obstacle(
+                &job.runner.broker.metadata_cache.current(),
+                &settings.configs,
+            )
+            .map_or(Ok(it), Err)
+        });
     let is_other_job = job_input(&settings.configs, job.is_redrive) != Some(&job.name.topic)
         || matches!(
             settings.work,
@@ -167,6 +186,21 @@ async fn advance(
     kept: &mut Option<FunctionSession>,
     progress: &mut Progress,
 ) -> Result<bool, CommitError> {
+    let work = match (&settings.work, settings.is_paused) {
+        (Ok((principal, JobDefinition::Function(function))), false) => Some(FunctionWork {
+            principal,
+            function,
+            configs: &settings.configs,
+        }),
+        _ => None,
+    };
+    let stateful = work.as_ref().filter(|it| it.function.is_stateful);
+    let finder = match stateful
+        .filter(|_| kept.is_none() && PlantedBug::StateReadBeforeFencing.is_active())
+    {
+        Some(work) => Some(Box::pin(work.read_target(job)).await?),
+        None => None,
+    };
     // The offsets can be reset while the job is paused.
     let mut session = match kept.take().filter(|it| it.is_paused == settings.is_paused) {
         Some(session) => session,
@@ -181,6 +215,8 @@ async fn advance(
                 saved_at: Instant::now(),
                 opened_ms: job.runner.broker.clock.now_ms(),
                 ancestors: AncestorWait::default(),
+                opened_at: position,
+                state: None,
             }
         }
     };
@@ -188,19 +224,87 @@ async fn advance(
     if !std::mem::replace(&mut progress.has_started, true) {
         publish(job, settings, (Some(&session), progress), None);
     }
-    let mut has_more = false;
-    if let (Ok((principal, JobDefinition::Function(function))), false) =
-        (&settings.work, settings.is_paused)
-    {
-        let work = FunctionWork {
-            principal,
-            function,
-            configs: &settings.configs,
-        };
-        has_more = Box::pin(step(job, &work, &mut session, progress)).await?;
+    if let Some(work) = stateful.filter(|_| session.state.is_none()) {
+        Box::pin(open_state(job, work, finder, &mut session, progress)).await?;
     }
-    *kept = Some(session);
-    Ok(has_more)
+    let stepped = match &work {
+        Some(work) => Box::pin(step(job, work, &mut session, progress)).await,
+        None => Ok(false),
+    };
+    if stepped.is_ok() {
+        *kept = Some(session);
+    } else if PlantedBug::CacheSurvivesAbort.is_active() {
+        progress.stale_cache = session.state.map(|it| it.cache);
+    }
+    stepped
+}
+
+impl<'a> FunctionWork<'a> {
+    async fn read_target(&self, job: &'a Instance) -> Result<PositionFinder<'a>, JobError> {
+        PositionFinder::read(
+            job,
+            self.principal,
+            (self.configs, &self.function.targets[0]),
+        )
+        .await
+    }
+}
+
+/// Finds the true position of a stateful function. If that is not the committed one, it is committed before any result is
+/// written, because an aborted transaction would change the end of the target.
+async fn open_state<'a>(
+    job: &'a Instance,
+    work: &FunctionWork<'a>,
+    finder: Option<PositionFinder<'a>>,
+    session: &mut FunctionSession,
+    progress: &mut Progress,
+) -> Result<(), CommitError> {
+    let finder = match finder {
+        Some(finder) => finder,
+        None => work.read_target(job).await?,
+    };
+    let mut mark = finder
+        .resume(&session.opened_at)
+        .await?
+        .map_err(|(conflict, mark)| {
+            let mut position = Position::starting_at(mark.next);
+            position.state = Some(mark);
+            JobError::DoubtfulState {
+                target: finder.target.clone(),
+                conflict,
+                kept_position: (
+                    mark.next,
+                    job.offset_to_commit(&session.producer, position).metadata,
+                ),
+            }
+        })?;
+    if session.opened_at.state != Some(mark) || session.next != mark.next {
+        if session.next != mark.next {
+            tracing::info!(
+                partition = %job.name, group = job.group, committed = session.next.0, offset = mark.next.0,
+                "A stateful function continues after the newest result in its target, instead of at its committed offset"
+            );
+        }
+        let routes = plan(job, work, session, progress)?.routes;
+        let _turn = job.runner.transactions.acquire().await;
+        commit(
+            job,
+            (&mut session.producer, work.principal),
+            (FunctionOutput::default(), &routes),
+            (mark.next, Some(&mut mark)),
+        )
+        .await?;
+        (session.next, session.saved) = (mark.next, Some(mark.next));
+    }
+    let state = session.state.insert(FunctionState::new(
+        job,
+        (finder.target, finder.target_id),
+        mark,
+    ));
+    if let Some(cache) = progress.stale_cache.take() {
+        state.cache = cache;
+    }
+    Ok(())
 }
 
 async fn step(
@@ -209,6 +313,10 @@ async fn step(
     session: &mut FunctionSession,
     progress: &mut Progress,
 ) -> Result<bool, CommitError> {
+    if let Some(state) = &mut session.state {
+        state.check_target(&job.runner.broker.metadata_cache.current())?;
+        state.cache.trim();
+    }
     let watermarks = job.partition.watermarks();
     skip_deleted(job, session, progress, watermarks.log_start_offset);
     progress.blocked.take_if(|it| it.0.offset < session.next);
@@ -228,7 +336,8 @@ async fn step(
     }
     let plan = Arc::new(plan(job, work, session, progress)?);
     let (step, _turn) = if has_records {
-        let (step, turn) = process(job, work, &plan, session.next).await?;
+        let (step, turn) =
+            process(job, work, &plan, (session.next, session.state.as_mut())).await?;
         (Some(step), Some(turn))
     } else {
         (None, job.runner.transactions.acquire().await.ok())
@@ -245,7 +354,7 @@ async fn step(
             job,
             (&mut session.producer, work.principal),
             (output, &plan.routes),
-            next,
+            (next, session.state.as_mut().map(|it| &mut it.mark)),
         )
         .await;
         if let Err(CommitError::Rejected(rejections)) = &mut committed {
@@ -323,7 +432,11 @@ fn plan(
             .map(|it| topic(it))
             .collect::<Result<_, _>>()?,
         dead: dead_letter_topic(work.configs).map(topic).transpose()?,
-        guarded: progress.guarded_topics(job, &image, source, work.function),
+        // A stateful function has no dead letters, and applies the records in the order of its source.
+        guarded: (!work.function.is_stateful)
+            .then(|| progress.guarded_topics(job, &image, source, work.function))
+            .flatten(),
+        is_stateful: work.function.is_stateful,
     };
     Ok(StepPlan {
         function: work.function.clone(),
@@ -345,9 +458,13 @@ async fn process<'a>(
     job: &'a Instance,
     work: &FunctionWork<'_>,
     plan: &Arc<StepPlan>,
-    from: Offset,
+    (from, mut state): (Offset, Option<&mut FunctionState>),
 ) -> Result<(StepOutput, tokio::sync::SemaphorePermit<'a>), JobError> {
     let runner = &job.runner;
+    // This waits for the target, so it comes before the turn that the function's other partitions need.
+    if let Some(state) = &mut state {
+        state.refresh(job, work.principal, work.configs).await?;
+    }
     let mut turn = Box::pin(runner.workers.turn(
         runner,
         &job.group,
@@ -368,11 +485,23 @@ async fn process<'a>(
     })
     .await?
     .map_err(|why| JobError::unreadable(&job.name, &why))?;
-    let outcomes = turn
-        .worker()
-        .run((&plan.routes.source, job.name.partition), &input.for_worker)
-        .await
-        .map_err(JobError::Worker)?;
+    let (outcomes, with_state) = if let Some(state) = &mut state {
+        let mut step = Box::pin(StateStep::run(
+            (job, work.principal),
+            (plan, &input),
+            state,
+            turn.worker(),
+        ))
+        .await?;
+        (std::mem::take(&mut step.outcomes), Some(step))
+    } else {
+        let running = turn.worker().run(
+            (&plan.routes.source, job.name.partition),
+            &input.for_worker,
+            &[],
+        );
+        (running.await.map_err(JobError::Worker)?, None)
+    };
     let transaction = runner
         .transactions
         .acquire()
@@ -380,10 +509,15 @@ async fn process<'a>(
         .map_err(|_| JobError::Stopping)?;
     drop(turn);
     let (plan, shared) = (Arc::clone(plan), Arc::clone(&input));
-    let step = with_schemas(&runner.broker, work.principal, move |schemas| {
-        plan.output(schemas, (&shared, compression), &outcomes)
+    let mut step = with_schemas(&runner.broker, work.principal, move |schemas| {
+        plan.with_codec(schemas, |codec| {
+            plan.output(codec, (&shared, compression), &outcomes)
+        })
     })
     .await?;
+    if let Some((with_state, state)) = with_state.zip(state) {
+        with_state.finish(&mut step, state);
+    }
     if let Some(input) = Arc::into_inner(input) {
         input.pause(step.next);
     }
@@ -445,9 +579,14 @@ fn publish(
     job: &Instance,
     settings: &DefinedSettings,
     (session, progress): (Option<&FunctionSession>, &Progress),
-    error: Option<String>,
+    error: Option<&JobError>,
 ) {
-    let obstacle = settings.work.as_ref().err().cloned().or(error);
+    let obstacle = settings
+        .work
+        .as_ref()
+        .err()
+        .cloned()
+        .or(error.map(ToString::to_string));
     let blocked = progress
         .blocked
         .as_ref()
@@ -467,6 +606,10 @@ fn publish(
         reason: obstacle.or(reason),
         detail: blocked.map(|it| it.error.clone()),
         rejected_offset: blocked.map(|it| it.offset),
+        kept_position: match error {
+            Some(JobError::DoubtfulState { kept_position, .. }) => Some(kept_position.clone()),
+            _ => None,
+        },
         principal: settings.principal.clone(),
         ..JobStatus::default()
     };

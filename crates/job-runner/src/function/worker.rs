@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use ottla_job_rules::function::frames::{
     RESPONSE_BYTES_MAX, RecordOutcome, WorkerBatch, WorkerStart, decode_outcomes, shortened,
 };
+use ottla_job_rules::function::state::{PreviousState, StateChain, previous_format};
 use ottla_platform::child::{ChildEnd, ChildPipes};
 use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram};
 use ottla_protocol::records::Record;
@@ -77,6 +78,7 @@ pub fn worker_start(
         key_format: function.key_format,
         value_format: function.value_format,
         runs_on_tombstones: function.runs_on_tombstones,
+        previous_format: previous_format(function),
         is_stored: false,
         key_objection: None,
         memory_bytes,
@@ -133,7 +135,7 @@ impl FunctionWorker {
         }
     }
 
-    /// Returns the outcomes of the first records, and at least one if there is a record.
+    /// Returns the outcomes of the first records, and at least one if there is a record. Only a stateful function has `previous`.
     ///
     /// # Errors
     /// See [`WorkerError`].
@@ -141,16 +143,24 @@ impl FunctionWorker {
         &mut self,
         source: (&str, i32),
         records: &[Record],
+        previous: &[PreviousState],
     ) -> Result<Vec<RecordOutcome>, WorkerError> {
         if records.len() > 1
-            && let Ok(outcomes) = self.attempt(source, records).await?
+            && let Ok(outcomes) = self.attempt(source, records, previous).await?
         {
             return Ok(outcomes);
         }
         // The process does not say which record has ended it.
         let (mut outcomes, mut bytes, begun) = (Vec::new(), 0, Instant::now());
-        for record in records.chunks(1) {
-            let outcome = self.run_one(source, record).await?;
+        let mut states = StateChain::default();
+        for (at, record) in records.chunks(1).enumerate() {
+            let given = previous
+                .get(at)
+                .map(|it| PreviousState::Given(states.resolve(it)));
+            let outcome = self.run_one(source, record, given.as_slice()).await?;
+            given
+                .iter()
+                .for_each(|it| states.push(it, &record[0], &outcome));
             bytes += outcome
                 .iter()
                 .flatten()
@@ -171,11 +181,12 @@ impl FunctionWorker {
         &mut self,
         source: (&str, i32),
         record: &[Record],
+        previous: &[PreviousState],
     ) -> Result<RecordOutcome, WorkerError> {
         let mut crashes = 0;
         loop {
             let is_fresh = self.process.as_ref().is_none_or(|it| it.is_fresh);
-            match self.attempt(source, record).await? {
+            match self.attempt(source, record, previous).await? {
                 Ok(mut outcomes) => return Ok(outcomes.swap_remove(0)),
                 Err(reason) if is_fresh && crashes + 1 == CRASHES_MAX => return Ok(Err(reason)),
                 Err(_) => crashes += usize::from(is_fresh),
@@ -188,10 +199,11 @@ impl FunctionWorker {
         &mut self,
         source: (&str, i32),
         records: &[Record],
+        previous: &[PreviousState],
     ) -> Result<Result<Vec<RecordOutcome>, String>, WorkerError> {
         let mut process = self.take_process().await?;
         let response = self
-            .exchange(&mut process, &WorkerBatch::frame(source, records))
+            .exchange(&mut process, &WorkerBatch::frame(source, records, previous))
             .await?;
         let outcomes = response
             .and_then(|it| decode_outcomes(it, records.len()).ok_or_else(|| self.malformed()));

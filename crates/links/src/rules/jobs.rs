@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_metadata::image::Configs;
+use ottla_protocol::extensions::function_state::state_target;
 use ottla_protocol::extensions::job_definition::{
     FIXED_CONFIGS, FLUSH, PUSH_CLIENT_SECRET, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET,
     PUSH_TOKEN_URL, PUSH_URL, RESTART, job_source,
@@ -81,9 +82,10 @@ pub(crate) fn copy_of_job(
 /// Whether the source's job was deleted and created again with configs that cannot be changed.
 pub(crate) fn is_another_job(wanted: &Configs, here: &Configs) -> bool {
     job_source(here).is_some()
-        && FIXED_CONFIGS
+        && (FIXED_CONFIGS
             .iter()
             .any(|it| wanted.get(*it) != here.get(*it))
+            || state_target(wanted) != state_target(here))
 }
 
 #[cfg(test)]

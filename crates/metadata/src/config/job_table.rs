@@ -1,5 +1,8 @@
 //! The keys of the configurations of jobs, which are groups.
 
+use ottla_protocol::extensions::function_state::{
+    FUNCTION_STATE_RETENTION, FUNCTION_STATEFUL, KEY_RULE, REBUILDING,
+};
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HISTORY, CAPTURE_HOLD, CAPTURE_INTERVAL,
     CAPTURE_PARTITION_BY, CAPTURE_RETENTION, CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS,
@@ -67,6 +70,10 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     key((FUNCTION_PARTITIONER, ConfigType::String, "source", GroupValueRule::OneOf(&["source", "murmur2"])), "How results \
         with a key are placed. With source, an unchanged key keeps its partition if the topics have the same number of \
         partitions. With murmur2, every key is placed as the Java client would place it."),
+    key((FUNCTION_STATE_RETENTION, ConfigType::Long, "-1", GroupValueRule::Within(-1, 1 << 45)), "How long a stateful function \
+        keeps the state of a key after its last change, at least. It sets the retention of the target. The value -1 keeps all."),
+    key((FUNCTION_STATEFUL, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the jq program sees the newest \
+        result for the key of each record, as .previous. It cannot be changed."),
     key((FUNCTION_TO, ConfigType::List, "", GroupValueRule::ByType), "The topics that the function can write to. A result \
         that names no topic goes to the first one."),
     key((FUNCTION_TOMBSTONES, ConfigType::String, "forward", GroupValueRule::OneOf(&["forward", "run"])), "What happens to \
@@ -79,6 +86,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
         that the value has in the source, or else the first message of the schema."),
     text(FUNCTION_WASM, "The SHA-256 hash of the function's WebAssembly module."),
     text(FLUSH, "Any change of this config makes a capture commit at once. ottla capture flush sets it."),
+    key((KEY_RULE, ConfigType::List, "", GroupValueRule::ByType), "What a stateful function has learned about the keys of its \
+        source: the partitioners that do not fit them, and the ID of their schema. The brokers set it."),
     key((MISSED, ConfigType::List, "", GroupValueRule::ByType), "Where retention and compaction have stopped waiting for the \
         job, as a list of PARTITION:OFFSET:CAUSE. The brokers set it, and the job stops until ottla job skip removes it."),
     key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
@@ -86,6 +95,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     key((PLACEMENT, ConfigType::List, "", GroupValueRule::ByType), "For each target of the job, TOPIC:COUNT, where COUNT is \
         the number of partitions modulo which keys keep their partitions, or 0 for murmur2. The controller sets it when a \
         topic of the job grows, so that no key moves."),
+    key((REBUILDING, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the target of a stateful function is being \
+        emptied. ottla function rebuild sets it."),
     text(REDRIVE_TOPIC, "The topic from which a function or a push subscription reads its redriven dead letters. The first \
         redrive sets it."),
     text(RESTART, "When and where a capture was told to continue, as TIME:START. ottla job resume --from sets it."),

@@ -3,6 +3,8 @@
 //! Applying never fails: a record that refers to something unknown changes nothing. The state
 //! machine never writes one, and a corrupt log is detected by checksums in the storage layer.
 
+use ottla_protocol::extensions::function_state::state_target;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::records::restored::RESTORING;
 use std::sync::Arc;
 
@@ -241,7 +243,16 @@ impl MetadataImage {
             name: record.resource_name.clone(),
         };
         let configs = self.configs.entry(resource.clone()).or_default();
+        // Other resources can have configs with any name.
+        let is_job = kind == ResourceType::Group && resource.name.starts_with(ID_PREFIX);
+        if let Some(target) = state_target(configs).filter(|_| is_job) {
+            self.state_owners.remove(target);
+        }
         set(Arc::make_mut(configs), record);
+        if let Some(target) = state_target(configs).filter(|_| is_job) {
+            self.state_owners
+                .insert(target.to_owned(), resource.name.clone());
+        }
         if configs.is_empty() {
             self.configs.remove(&resource);
         }

@@ -16,6 +16,17 @@ impl MetadataImage {
         own.filter_map(|it| self.topic(it.configs.get(FORWARD_TO)?.trim()))
     }
 
+    /// The group of the stateful function whose target has this name.
+    pub fn state_owner(&self, topic: &str) -> Option<&str> {
+        self.state_owners.get(topic).map(String::as_str)
+    }
+
+    /// The group ID and the configs of each stateful function.
+    pub(crate) fn stateful_functions(&self) -> impl Iterator<Item = (&str, &Configs)> {
+        let groups = self.state_owners.values();
+        groups.filter_map(|it| Some((it.as_str(), self.group_configs(it)?)))
+    }
+
     /// The ID and the configs of each group that has any.
     pub fn configured_groups(&self) -> impl Iterator<Item = (&str, &Arc<Configs>)> {
         let all = self.configs.iter();

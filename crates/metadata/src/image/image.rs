@@ -64,6 +64,8 @@ pub struct MetadataImage {
     pub(super) continuing: OrdSet<(TopicId, i32)>,
     /// The topics with a job, expected offsets or a key index.
     pub(super) job_topics: OrdSet<TopicId>,
+    /// The target and the group of each stateful function.
+    pub(super) state_owners: OrdMap<String, String>,
     /// The topics that are or were mirrors.
     pub(super) linked_topics: OrdSet<TopicId>,
     /// The topics that a restore writes to. Its batches can have the same gaps as those of a mirror.
@@ -157,6 +159,7 @@ impl Default for MetadataImage {
             configs: OrdMap::new(),
             partition_count: 0,
             job_topics: OrdSet::new(),
+            state_owners: OrdMap::new(),
             linked_topics: OrdSet::new(),
             restoring_topics: OrdSet::new(),
             growing_topics: OrdSet::new(),

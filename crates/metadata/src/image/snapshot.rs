@@ -58,6 +58,7 @@ impl MetadataImage {
             changing_replicas: _,
             continuing: _,
             job_topics: _,
+            state_owners: _,
             linked_topics: _,
             restoring_topics: _,
             growing_topics: _,

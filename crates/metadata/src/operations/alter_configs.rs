@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::defined_jobs::settle_job;
 use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
+use super::function_state;
 use super::internal_topics::check_fixed_configs;
 use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
@@ -86,6 +87,24 @@ struct ConfigPlan<'a> {
     policies: TopicPolicies<'a>,
     jobs: TenantBudget<'a>,
     promoting_links: BTreeSet<String>,
+    /// The targets of the stateful functions that the request creates.
+    state_targets: Vec<String>,
+}
+
+impl ConfigPlan<'_> {
+    /// Checks the next configs of a topic against the rules for topics.
+    fn check_policies(
+        &mut self,
+        image: &MetadataImage,
+        topic: &str,
+        configs: &Configs,
+    ) -> Result<(), MetadataError> {
+        if let Some(before) = image.topic(topic).map(|it| TopicFacts::of(it)) {
+            self.policies
+                .check(Some(before), TopicFacts { configs, ..before })?;
+        }
+        Ok(())
+    }
 }
 
 impl AlterConfigs {
@@ -104,6 +123,7 @@ impl AlterConfigs {
             policies: TopicPolicies::new(image, &self.defaults),
             jobs: TenantBudget::new(image, TenantLimit::Jobs),
             promoting_links: BTreeSet::new(),
+            state_targets: Vec::new(),
         };
         for ResourceChange { resource, change } in &self.resources {
             outcomes.push(
@@ -136,7 +156,7 @@ impl AlterConfigs {
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         let current = image.config(resource).cloned().unwrap_or_default();
         let mut next = change.applied_to(&current, resource.kind)?;
-        let mut has_claim = false;
+        let (mut has_claim, mut of_target) = (false, Vec::new());
         match resource.kind {
             ResourceType::Topic => {
                 if let ConfigAlteration::Replace(_) = change {
@@ -147,15 +167,8 @@ impl AlterConfigs {
                 settle_growth(image, &resource.name, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
                 check_fixed_configs(&resource.name, &current, &next)?;
-                if let Some(before) = image.topic(&resource.name).map(|it| TopicFacts::of(it)) {
-                    plan.policies.check(
-                        Some(before),
-                        TopicFacts {
-                            configs: &next,
-                            ..before
-                        },
-                    )?;
-                }
+                function_state::check_topic(image, &resource.name, &next)?;
+                plan.check_policies(image, &resource.name, &next)?;
                 plan.forwarding.add(&resource.name, &next)?;
             }
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
@@ -167,6 +180,16 @@ impl AlterConfigs {
                     (&current, &mut next),
                     &mut plan.forwarding,
                 )?;
+                let configs = (&*current, &next);
+                if let Some(ResourceChange { resource, change }) =
+                    function_state::settle_function(image, configs, &mut plan.state_targets)?
+                {
+                    let before = image.config(&resource).cloned().unwrap_or_default();
+                    let after = change.applied_to(&before, resource.kind)?;
+                    self.check_topic(image, &resource.name, &after)?;
+                    plan.check_policies(image, &resource.name, &after)?;
+                    of_target = difference(&resource, &before, &after);
+                }
                 if job_source(&current).is_none() && job_source(&next).is_some() {
                     plan.jobs
                         .take(crate::acl::ResourceType::Group, &resource.name, 1)?;
@@ -180,6 +203,7 @@ impl AlterConfigs {
             }
         }
         let mut records = difference(resource, &current, &next);
+        records.extend(of_target);
         if resource.kind == ResourceType::Topic
             && current.contains_key(PARTITIONS_MAX) != next.contains_key(PARTITIONS_MAX)
         {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::duplicates::{self, Occurrence, Occurrences};
 use super::forwarding::check_may_grow;
+use super::function_state;
 use super::internal_topics::check_may_add_partitions;
 use super::job_topics::{check_keys_stay, keep_placements};
 use super::partition_plan::{PartitionPlan, too_large};
@@ -106,6 +107,8 @@ fn grow(
     let additional = additional(topic, request.count)?;
     check_may_add_partitions(&topic.name)?;
     check_may_grow(topic)?;
+    function_state::check_may_add_partitions(image, &topic.name)
+        .map_err(|it| MetadataError::new(ErrorCode::InvalidPartitions, it))?;
     if topic.is_set_aside() {
         let text = "partitions cannot be added to a topic with records that a link has set aside";
         return Err(MetadataError::new(ErrorCode::InvalidPartitions, text));

@@ -12,6 +12,7 @@ use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::forwarding::ForwardingPlan;
+use super::function_state::objection_to_writer;
 use super::{ConfigAlteration, MetadataError};
 use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL};
 use crate::image::{Configs, MetadataImage};
@@ -135,6 +136,9 @@ fn check_targets(
             .flat_map(|_| job_targets(current)),
     );
     for target in job_targets(next).filter(|it| !before.contains(it)) {
+        if let Some(text) = objection_to_writer(image, target) {
+            return Err(invalid(text));
+        }
         let why = match image.topic(target) {
             _ if is_internal(target) || target == MODULES_TOPIC => "it is an internal topic",
             None => "that topic does not exist: create it first",

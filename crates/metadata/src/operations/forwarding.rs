@@ -6,6 +6,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{job_source, job_targets, redrive_topic};
 
 use super::MetadataError;
+use super::function_state::objection_to_writer;
 use crate::config::{forwarding_targets, is_job_topic, key_index_config};
 use crate::image::{Configs, MetadataImage, TopicImage};
 use crate::topic_name::is_internal;
@@ -69,6 +70,8 @@ impl<'a> ForwardingPlan<'a> {
                 return invalid(format!(
                     "records cannot be forwarded to the internal topic {target}"
                 ));
+            } else if let Some(text) = objection_to_writer(self.image, target) {
+                return invalid(text);
             } else if self.leads_to(target, topic) {
                 return invalid(format!(
                     "records cannot be forwarded to {target}, because they would come back to {topic}"

@@ -17,6 +17,7 @@ mod doubling;
 mod duplicates;
 mod error;
 mod forwarding;
+mod function_state;
 mod internal_topics;
 mod job_topics;
 mod limits;
@@ -53,6 +54,7 @@ pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDe
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
 pub use doubling::{AlterGrowth, GrowthStep, check_moved_keys};
 pub use error::MetadataError;
+pub use function_state::check_state_topics;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
 pub use links::LINKED_PRODUCER_IDS_MIN;
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};

@@ -5,7 +5,7 @@
 //!
 //! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic configs
 //! `ottla.earlier.partition.counts` and `ottla.grown.at.ms`, the claims of switchovers, and partitions that continue
-//! from their backups. Its brokers also back up tiered topics.
+//! from their backups. Its brokers also back up tiered topics, and run stateful functions.
 //! All other records have level 10 or lower. A stored registration can name a lower level, but its broker can only come back with
 //! a program that reads level 10.
 
@@ -23,6 +23,9 @@ pub(crate) const SWITCHOVER_LEVEL: i16 = 11;
 
 /// An older leader would never confirm a round of backups for a tiered partition.
 pub(crate) const TIERED_BACKUPS_LEVEL: i16 = 11;
+
+/// An older leader would run a stateful function without its state, and let others write to its target.
+pub(crate) const STATEFUL_FUNCTIONS_LEVEL: i16 = 11;
 
 /// An older leader would give the offsets of the backup's records to new ones.
 pub const BACKUP_CONTINUATION_LEVEL: i16 = 11;

@@ -42,7 +42,9 @@ pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
 pub use level::{BACKUP_CONTINUATION_LEVEL, RECORD_LEVEL, RECORD_LEVEL_MIN};
-pub(crate) use level::{EARLIER_COUNTS_LEVEL, SWITCHOVER_LEVEL, TIERED_BACKUPS_LEVEL};
+pub(crate) use level::{
+    EARLIER_COUNTS_LEVEL, STATEFUL_FUNCTIONS_LEVEL, SWITCHOVER_LEVEL, TIERED_BACKUPS_LEVEL,
+};
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
 pub use recovery::RecoveryRecord;

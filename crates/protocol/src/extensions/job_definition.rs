@@ -9,6 +9,7 @@ use super::capture_definition::parse_capture;
 pub use super::capture_definition::{
     CaptureDefinition, CaptureStart, TimePartitioning, capture_writers,
 };
+use super::function_state::{FUNCTION_STATEFUL, KEY_RULE, REBUILDING, check_state, state_target};
 use super::jobs::{FORWARD_PREFIX, MISSED, PAUSED, SKIP};
 
 pub(super) type Configs = BTreeMap<String, String>;
@@ -109,6 +110,8 @@ pub struct FunctionDefinition {
     pub value_message: Option<String>,
     /// Otherwise, a tombstone deletes the results of its key in the targets.
     pub runs_on_tombstones: bool,
+    /// The program sees the newest result of each record's key, which the only target keeps.
+    pub is_stateful: bool,
     /// The IDs by `TOPIC-key` and `TOPIC-value`.
     pub target_schemas: BTreeMap<String, i32>,
 }
@@ -169,6 +172,16 @@ impl FromStr for PartFormat {
             .into_iter()
             .find(|it| it.name().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| "the format must be json, text, bytes or schema".to_owned())
+    }
+}
+
+impl FunctionDefinition {
+    /// A stateful function never encodes a key, because another version of the schema would make it another key.
+    #[must_use]
+    pub fn without_unused_schemas(mut self) -> FunctionDefinition {
+        self.target_schemas
+            .retain(|subject, _| !self.is_stateful || subject.ends_with("-value"));
+        self
     }
 }
 
@@ -262,7 +275,9 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
                 .or_insert_with(|| target.clone());
         }
     }
-    Ok(FunctionDefinition {
+    check_state(configs)?;
+    let function = FunctionDefinition {
+        is_stateful: state_target(configs).is_some(),
         targets,
         program,
         env,
@@ -272,7 +287,8 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
         value_message: text(configs, FUNCTION_VALUE_MESSAGE).map(str::to_owned),
         runs_on_tombstones: text(configs, FUNCTION_TOMBSTONES) == Some("run"),
         target_schemas: chosen_schemas(configs),
-    })
+    };
+    Ok(function.without_unused_schemas())
 }
 
 fn parse_push(configs: &Configs) -> Result<PushDefinition, String> {
@@ -377,7 +393,9 @@ pub fn defines_job(name: &str) -> bool {
 }
 
 /// The configs with which commands and the controller operate a job. They are no part of its definition.
-pub const OPERATING_CONFIGS: [&str; 7] = [
+pub const OPERATING_CONFIGS: [&str; 9] = [
+    KEY_RULE,
+    REBUILDING,
     PAUSED,
     SKIP,
     MISSED,
@@ -388,8 +406,9 @@ pub const OPERATING_CONFIGS: [&str; 7] = [
 ];
 
 /// The configs that cannot be changed once a job exists.
-pub const FIXED_CONFIGS: [&str; 5] = [
+pub const FIXED_CONFIGS: [&str; 6] = [
     FUNCTION_TOPIC,
+    FUNCTION_STATEFUL,
     PUSH_TOPIC,
     CAPTURE_TOPIC,
     CAPTURE_CATALOG,
@@ -510,6 +529,18 @@ mod tests {
                 "JSON object",
             ),
             (&format!("{module} function.key.format=json"), "no effect"),
+            (
+                &format!("{module} function.stateful=true"),
+                "only a jq program",
+            ),
+            (
+                "function.topic=a function.to=b,c function.jq=. function.stateful=true",
+                "one target",
+            ),
+            (
+                "function.topic=a function.to=b function.jq=. function.state.retention.ms=5",
+                "no effect",
+            ),
             ("function.topic=a push.url=u", "cannot be combined"),
             ("push.topic=a push.url=u", DEAD_LETTER_TOPIC),
         ] {

@@ -72,6 +72,9 @@ pub struct JobStatus {
     pub detail: Option<String>,
     /// The record that has failed or that the target rejects, if that is the reason.
     pub rejected_offset: Option<Offset>,
+    /// If a stateful function does not trust its state, the offset and the metadata with which it would keep that state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_position: Option<(Offset, String)>,
     /// Whose permissions it has.
     pub principal: String,
     /// About this many records are still to be processed. Canceled records count until they are due.

@@ -9,7 +9,7 @@
 //! | 1 | [`PartitionChoice`] |
 //! | 4 | the most records to return |
 //! | 8 | the offset that must be stable, or −1 |
-//! | the rest | the key |
+//! | the rest | the key, or for [`LookupKind::Many`], each key after its length in 4 bytes |
 //!
 //! The response has each record in a batch of its own, and a [`LookupReport`] as JSON under the same tag. Kafka ignores
 //! the field and returns other records, so a client must discard a response without the tag.
@@ -25,6 +25,8 @@ pub const LOOKUP_TAG: i32 = 10_000;
 pub const KEY_INDEX: &str = "ottla.key.index";
 /// The most records in one response.
 pub const PAGE_RECORDS_MAX: u32 = 1000;
+/// The most keys in one request.
+pub const KEYS_MAX: usize = 10_000;
 
 /// What the index of a topic can answer.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -41,6 +43,8 @@ pub enum LookupKind {
     Status = 0,
     Latest = 1,
     History = 2,
+    /// The newest record of each of any number of keys. It waits for all transactions that are open in the partition.
+    Many = 3,
 }
 
 /// Why the client asks this partition.
@@ -145,7 +149,34 @@ impl KeyIndex {
     }
 }
 
+/// The key field of a request for [`LookupKind::Many`].
+pub fn pack_keys<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Bytes {
+    let mut to = BytesMut::new();
+    for key in keys {
+        to.put_u32(key.len() as u32);
+        to.put_slice(key);
+    }
+    to.freeze()
+}
+
 impl LookupRequest {
+    /// The different keys, in ascending order. Returns `None` if they are malformed or too many.
+    pub fn keys(&self) -> Option<Vec<Bytes>> {
+        let (mut rest, mut keys) = (self.key.clone(), Vec::new());
+        if self.kind != LookupKind::Many {
+            return Some(vec![rest]);
+        }
+        while !rest.is_empty() {
+            let length = rest.try_get_u32().ok()? as usize;
+            keys.push(
+                (length <= rest.len() && keys.len() < KEYS_MAX).then(|| rest.split_to(length))?,
+            );
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        Some(keys)
+    }
+
     pub fn encode(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(14 + self.key.len());
         to.put_slice(&[self.kind as u8, self.choice as u8]);
@@ -157,7 +188,12 @@ impl LookupRequest {
 
     /// Returns `None` if the field is malformed.
     pub fn decode(mut from: Bytes) -> Option<LookupRequest> {
-        let kinds = [LookupKind::Status, LookupKind::Latest, LookupKind::History];
+        let kinds = [
+            LookupKind::Status,
+            LookupKind::Latest,
+            LookupKind::History,
+            LookupKind::Many,
+        ];
         let choices = [
             PartitionChoice::Named,
             PartitionChoice::Partitioner,
@@ -214,15 +250,32 @@ mod tests {
     use super::*;
 
     #[test]
+    fn packed_keys_come_back_sorted_unless_they_are_cut_off_or_too_many() {
+        let keys_of = |key| {
+            let request = LookupRequest::decode(vec![0; 14].into()).unwrap();
+            LookupRequest {
+                kind: LookupKind::Many,
+                key,
+                ..request
+            }
+            .keys()
+        };
+        let packed = pack_keys(&["b", "", "a", "b"].map(Bytes::from));
+        assert_eq!(keys_of(packed.clone()).unwrap(), ["", "a", "b"]);
+        assert_eq!(keys_of(packed.slice(..packed.len() - 1)), None);
+        assert_eq!(keys_of(pack_keys(&vec![Bytes::new(); KEYS_MAX + 1])), None);
+    }
+
+    #[test]
     fn a_field_is_rejected_or_is_encoded_again_unchanged() {
         let fields = (
-            0..4_u8,
+            0..5_u8,
             0..4_u8,
             proptest::collection::vec(any::<u8>(), 0..30),
         );
         let check = |(kind, choice, rest): (u8, u8, Vec<u8>)| {
             let field = Bytes::from([&[kind, choice], &rest[..]].concat());
-            let is_valid = kind < 3 && choice < 3 && rest.len() >= 12;
+            let is_valid = kind < 4 && choice < 3 && rest.len() >= 12;
             prop_assert_eq!(
                 LookupRequest::decode(field.clone()).map(|it| it.encode()),
                 is_valid.then_some(field)

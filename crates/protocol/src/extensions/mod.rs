@@ -5,7 +5,7 @@
 //!   [`recovery`], [`store_report`], [`store_command`] and [`traffic_report`] define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
-//!   that they return. `capture_definition` has the part for captures.
+//!   that they return. `capture_definition` has the part for captures, and [`function_state`] that for stateful functions.
 //! - [`lookup`] defines the Fetch request that finds the records of a key, and [`partition_counts`] says where the
 //!   earlier ones are after a topic has grown.
 //! - [`state`] lists the kinds of state, and which of them backups and links contain.
@@ -15,6 +15,7 @@ mod capture_definition;
 pub mod connection_report;
 pub mod delay_report;
 pub mod disk_report;
+pub mod function_state;
 pub mod growth;
 pub mod job_definition;
 pub mod job_kind;

@@ -64,6 +64,7 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ),
     ("delivered_once", jobs::delivered_once),
     ("transformed_once", functions::transformed_once),
+    ("applied_once", functions::applied_once),
     ("pushed_or_dead", functions::pushed_or_dead),
     ("captured_once", captures::captured_once),
     ("named_files_exist", captures::named_files_exist),

@@ -12,6 +12,7 @@ use ottla_http_client::{HttpError, WebhookResponse};
 use ottla_job_rules::function::frames::{
     FunctionResult, RecordOutcome, ResultPart, WorkerBatch, frame, outcomes_frame,
 };
+use ottla_job_rules::function::state::StateChain;
 use ottla_job_runner::JobHost;
 use ottla_platform::child::{ChildEnd, ChildPipes};
 use ottla_security::destinations::Destination;
@@ -21,7 +22,7 @@ use tokio::time::sleep;
 
 use super::workload::{chance, now, random_below, random_duration};
 use crate::history::RecordValue;
-use crate::job_history::{FUNCTION_TARGETS, ProgramAction};
+use crate::job_history::{FUNCTION_TARGETS, ProgramAction, next_state};
 
 thread_local! {
     /// The records that the endpoint has accepted, until the clients take them. A run has one thread.
@@ -95,15 +96,41 @@ async fn work(mut pipe: DuplexStream) -> io::Result<ChildEnd> {
         } else {
             batch.records.len()
         };
+        let mut states = StateChain::default();
         let outcomes = batch.records[..count]
             .iter()
-            .map(|it| outcome_of(value_in(it.value.as_deref().unwrap_or_default())));
+            .enumerate()
+            .map(|(at, record)| {
+                let value = value_in(record.value.as_deref().unwrap_or_default());
+                let Some(previous) = batch.previous.get(at) else {
+                    return outcome_of(value);
+                };
+                let outcome = with_state(states.resolve(previous), value);
+                states.push(previous, record, &outcome);
+                Some(outcome)
+            });
         let Some(outcomes) = outcomes.collect::<Option<Vec<_>>>() else {
             return Ok(ChildEnd::Crashed);
         };
         pipe.write_all(&outcomes_frame(&outcomes)).await?;
         is_fresh = false;
     }
+}
+
+fn with_state(previous: Option<Bytes>, value: RecordValue) -> RecordOutcome {
+    // A state in the format text comes as a JSON string.
+    let previous =
+        previous.map(|it| value_in(&Vec::from_iter(it.into_iter().filter(u8::is_ascii_digit))));
+    let result = |state: Option<u64>| FunctionResult {
+        topic: None,
+        timestamp: 1,
+        key: ResultPart::Unchanged,
+        value: state.map_or(ResultPart::Null, |it| {
+            ResultPart::Json(it.to_string().into())
+        }),
+        headers: None,
+    };
+    Ok(Vec::from_iter(next_state(previous, value).map(result)))
 }
 
 /// Returns `None` if the record ends the worker.

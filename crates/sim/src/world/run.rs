@@ -96,6 +96,8 @@ pub enum RunFocus {
     Jobs,
     /// A function and a push subscription alone, in a short run.
     Functions,
+    /// A stateful function alone, in a short run.
+    State,
     /// A capture with a failing object store, in a short run.
     Captures,
     /// Two linked clusters, with a failover or switchovers.
@@ -121,6 +123,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Functions => RunConfig::with_functions(seed),
+            RunFocus::State => RunConfig::with_state(seed),
             RunFocus::Captures => RunConfig::with_captures(seed),
             RunFocus::Growth => RunConfig::with_growth(seed),
             RunFocus::Everything => RunConfig::with_everything(seed),
@@ -398,6 +401,12 @@ fn acknowledged(history: &RunHistory) -> usize {
         + history.jobs.scheduled.len()
         + history.jobs.accepted.len()
         + history.functions.inputs.len()
+        + history
+            .functions
+            .applied
+            .values()
+            .map(Vec::len)
+            .sum::<usize>()
         + history.capture.inputs.len()
         + history.growth.written.len()
 }

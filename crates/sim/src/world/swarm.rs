@@ -114,6 +114,7 @@ pub(super) struct RunConfig {
     /// Whether the only clients use delayed records, retries and expected offsets.
     pub(super) has_jobs: bool,
     pub(super) has_functions: bool,
+    pub(super) has_state: bool,
     pub(super) has_captures: bool,
     /// Whether the only clients are those of a topic that grows.
     pub(super) has_growth: bool,
@@ -198,6 +199,7 @@ impl RunConfig {
             has_lookups: false,
             has_jobs: false,
             has_functions: false,
+            has_state: false,
             has_captures: false,
             has_growth: false,
             has_everything: false,
@@ -275,6 +277,7 @@ impl RunConfig {
             has_lookups: false,
             has_jobs: false,
             has_functions: false,
+            has_state: false,
             has_captures: false,
             has_growth: false,
             has_everything: false,
@@ -313,6 +316,15 @@ impl RunConfig {
         RunConfig {
             modern_group: None,
             has_functions: true,
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with a stateful function.
+    pub(super) fn with_state(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            has_state: true,
             ..RunConfig::with_only_group(seed)
         }
     }

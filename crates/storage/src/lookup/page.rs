@@ -13,6 +13,9 @@ use crate::Log;
 /// A page ends with the record that reaches one of these sizes.
 const RESULT_BYTES_MAX: usize = 1 << 20;
 const READ_BYTES_MAX: usize = 32 << 20;
+/// The same for several keys, each of which may be in another batch.
+const RESULT_BYTES_MAX_OF_MANY: usize = 4 << 20;
+const READ_BYTES_MAX_OF_MANY: usize = 1 << 30;
 
 pub struct KeyPage {
     query: KeyQuery,
@@ -54,7 +57,13 @@ impl KeyPage {
     }
 
     fn is_full(&self) -> bool {
-        let is_large = self.found_bytes >= RESULT_BYTES_MAX || self.read_bytes >= READ_BYTES_MAX;
+        let is_large = match self.query.keys.len() {
+            1 => self.found_bytes >= RESULT_BYTES_MAX || self.read_bytes >= READ_BYTES_MAX,
+            _ => {
+                self.found_bytes >= RESULT_BYTES_MAX_OF_MANY
+                    || self.read_bytes >= READ_BYTES_MAX_OF_MANY
+            }
+        };
         is_large && !self.found.is_empty()
     }
 
@@ -102,7 +111,7 @@ impl KeyPage {
                 None => break,
             };
             while let Some(offset) = self.unread.pop_front_if(|it| *it <= record.offset) {
-                if offset == record.offset && record.key.as_ref() == Some(&self.query.key) {
+                if offset == record.offset && self.query.has(record.key.as_ref()) {
                     if let Some(oversized) = oversized {
                         return Err(CompressionError::Oversized(oversized).into());
                     }
@@ -147,7 +156,7 @@ impl KeyPage {
         self.found.retain(|it| it.header.base_offset >= log_start);
         let may_be_replaced =
             stable_end.min(closed_end) > self.stable_end && !PlantedBug::NoSecondSearch.is_active();
-        if self.found.is_empty() && may_be_replaced {
+        if self.found.len() < self.query.keys.len() && may_be_replaced {
             return None;
         }
         let next = self.unread.front().copied().or(self.beyond);

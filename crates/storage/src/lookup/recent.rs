@@ -77,11 +77,29 @@ impl RecentKeys {
         Ok(self.end >= stable_end)
     }
 
-    pub(super) fn offsets_of(&self, key: KeyHash) -> impl DoubleEndedIterator<Item = Offset> {
+    pub(super) fn offsets_of(&self, key: KeyHash) -> impl Iterator<Item = Offset> {
         self.entries
             .iter()
             .filter(move |it| it.key == key.0)
             .map(|it| it.offset)
+    }
+
+    /// Returns the highest offset below `end` of each of these sorted keys, and leaves those that have none.
+    pub(super) fn take_newest(&self, keys: &mut Vec<[i64; 2]>, end: Offset) -> Vec<Offset> {
+        let (mut is_found, mut offsets) = (vec![false; keys.len()], Vec::new());
+        for entry in self.entries.iter().rev().skip_while(|it| it.offset >= end) {
+            if let Ok(at) = keys.binary_search(&entry.key)
+                && !std::mem::replace(&mut is_found[at], true)
+            {
+                offsets.push(entry.offset);
+                if offsets.len() == keys.len() {
+                    break;
+                }
+            }
+        }
+        let mut is_found = is_found.into_iter();
+        keys.retain(|_| is_found.next() == Some(false));
+        offsets
     }
 
     /// Returns the keys if the directory has room for them.

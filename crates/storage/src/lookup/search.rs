@@ -1,6 +1,7 @@
 //! Finds the offsets of a key's records.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_protocol::extensions::lookup::{IndexStatus, KeyIndex};
@@ -12,14 +13,21 @@ use crate::{KeyHash, Log};
 
 #[derive(Clone, Debug)]
 pub struct KeyQuery {
-    pub key: Bytes,
+    /// They are different, and in ascending order. A history has one.
+    pub keys: Arc<[Bytes]>,
     /// Earlier records are left out.
     pub from: Offset,
-    /// Otherwise only the newest record is wanted.
+    /// Otherwise only the newest record of each key is wanted.
     pub is_history: bool,
     pub records_max: usize,
     /// Of a record of the key, when it is decompressed.
     pub record_bytes_max: usize,
+}
+
+impl KeyQuery {
+    pub(super) fn has(&self, key: Option<&Bytes>) -> bool {
+        key.is_some_and(|it| self.keys.binary_search(it).is_ok())
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +59,9 @@ impl Log {
         let index = self.key_index();
         let kind = kind_of(index).filter(|_| index == KeyIndex::History || !query.is_history);
         let kind = kind.ok_or(KeySearchError::NoIndex(index))?;
+        if query.keys.is_empty() {
+            return Ok(KeyPage::new(query.clone(), Vec::new(), stable_end()));
+        }
         // A merge may delete a run before it is read.
         let found = self
             .shared
@@ -66,7 +77,9 @@ impl Log {
         epoch: LeaderEpoch,
         stable_end: impl Fn() -> Offset,
     ) -> io::Result<Option<KeyPage>> {
-        let (log, hash) = (&*self.shared, KeyHash::of(&query.key));
+        let mut hashes = Vec::from_iter(query.keys.iter().map(|it| KeyHash::of(it).0));
+        hashes.sort_unstable();
+        let (log, hash) = (&*self.shared, KeyHash(hashes[0]));
         // Under this lock, each lookup has later runs and a later stable offset than the one before it.
         let mut slot = log.run_sets.recent().lock();
         let ((runs, runs_end), stable_end) = (log.runs(kind)?, stable_end());
@@ -76,17 +89,16 @@ impl Log {
         let from = query.from.max(self.state().log_start_offset);
         let mut recent = RecentKeys::after_runs(slot.take(), self, epoch, runs_end);
         let is_complete = recent.extend(self, stable_end)?;
-        let mut later = recent
-            .offsets_of(hash)
-            .filter(|it| (from..stable_end).contains(it));
         // One more than the limit tells whether a further page exists.
         let wanted = query.records_max + 1;
         let mut offsets = if query.is_history {
-            Vec::from_iter(later.by_ref().take(wanted))
+            let later = recent
+                .offsets_of(hash)
+                .filter(|it| (from..stable_end).contains(it));
+            Vec::from_iter(later.take(wanted))
         } else {
-            Vec::from_iter(later.next_back())
+            recent.take_newest(&mut hashes, stable_end)
         };
-        drop(later);
         *slot = recent.kept();
         drop(slot);
         if !is_complete {
@@ -111,11 +123,10 @@ impl Log {
             offsets = all.take(wanted).collect::<io::Result<_>>()?;
         } else {
             for run in runs.iter().rev() {
-                if !offsets.is_empty() {
-                    break;
-                }
-                offsets.extend(run.find(disk, hash.0)?.filter(|it| *it >= from));
+                offsets.extend(run.take_newest(disk, &mut hashes)?);
             }
+            offsets.retain(|it| *it >= from);
+            offsets.sort_unstable();
         }
         Ok(Some(KeyPage::new(query.clone(), offsets, stable_end)))
     }

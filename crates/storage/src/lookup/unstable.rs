@@ -54,7 +54,7 @@ impl Log {
                     if found.read_bytes > READ_BYTES_MAX {
                         found.offset = offsets.end.saturating_add(-1);
                         return Ok(found);
-                    } else if record.key.as_ref() == Some(&query.key) {
+                    } else if query.has(record.key.as_ref()) {
                         found.offset = record.offset;
                     }
                 }

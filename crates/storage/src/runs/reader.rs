@@ -86,19 +86,36 @@ impl Iterator for MergedRuns {
 impl Run {
     /// The highest offset of a key.
     pub(crate) fn find(&self, disk: &dyn Disk, key: [i64; 2]) -> io::Result<Option<Offset>> {
-        let Some(block) = self
-            .firsts
-            .partition_point(|it| it.key <= key)
-            .checked_sub(1)
-        else {
-            return Ok(None);
-        };
-        let entries = disk
-            .open(&self.path, OpenMode::Read)
-            .and_then(|file| self.read_block(&file, block));
-        let entries = entries.inspect_err(|it| self.note_error(it))?;
-        let last = entries[..entries.partition_point(|it| it.key <= key)].last();
-        Ok(last.filter(|it| it.key == key).map(|it| it.offset))
+        Ok(self.take_newest(disk, &mut vec![key])?.pop())
+    }
+
+    /// Returns the highest offset of each of these sorted keys, and leaves those that have none. It reads no block twice.
+    pub(crate) fn take_newest(
+        &self,
+        disk: &dyn Disk,
+        keys: &mut Vec<[i64; 2]>,
+    ) -> io::Result<Vec<Offset>> {
+        let (mut offsets, mut missing) = (Vec::new(), Vec::new());
+        if keys.is_empty() {
+            return Ok(offsets);
+        }
+        let file = disk.open(&self.path, OpenMode::Read);
+        let file = file.inspect_err(|it| self.note_error(it))?;
+        let (mut blocks_passed, mut entries) = (0, Vec::new());
+        for key in keys.iter() {
+            let blocks = self.firsts.partition_point(|it| it.key <= *key);
+            if blocks > std::mem::replace(&mut blocks_passed, blocks) {
+                entries = self
+                    .read_block(&file, blocks - 1)
+                    .inspect_err(|it| self.note_error(it))?;
+            }
+            match entries[..entries.partition_point(|it| it.key <= *key)].last() {
+                Some(last) if last.key == *key => offsets.push(last.offset),
+                _ => missing.push(*key),
+            }
+        }
+        *keys = missing;
+        Ok(offsets)
     }
 
     pub(crate) fn end(&self) -> Offset {

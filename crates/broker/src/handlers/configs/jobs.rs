@@ -7,6 +7,7 @@ use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL};
 use ottla_metadata::image::Configs;
 use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::function_state::{state_retention_ms, state_target};
 use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, PUSH_SECRET_FINGERPRINT, TABLE_VIEW, TARGET_SCHEMAS, TEXT_BYTES_MAX,
     WORKER_LOG, defines_job, job_source, keeps_job_user, redrive_topic,
@@ -58,6 +59,20 @@ pub(super) fn settle_group(
     {
         let text =
             format!("a job can be made to read topic {topic} only with the READ permission on it");
+        return Err(MetadataError::new(
+            ErrorCode::TopicAuthorizationFailed,
+            text,
+        ));
+    }
+    let is_new = state_target(&current).is_none();
+    if let Some(topic) = state_target(&next)
+        .filter(|_| is_new || state_retention_ms(&current) != state_retention_ms(&next))
+        && !call.is_authorized(Operation::AlterConfigs, AclResource::Topic(topic))
+    {
+        let text = format!(
+            "a stateful function excludes the other writers of its target and sets its retention, which needs the ALTER_CONFIGS \
+             permission on topic {topic}"
+        );
         return Err(MetadataError::new(
             ErrorCode::TopicAuthorizationFailed,
             text,

@@ -10,8 +10,10 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::errors::delete_records_error;
 use ottla_broker_state::limits::ADMIN_REQUEST_TIMEOUT;
 use ottla_broker_state::partitions::OpenReplica;
+use ottla_metadata::config::is_true;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::is_internal;
+use ottla_protocol::extensions::function_state::REBUILDING;
 use ottla_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -91,9 +93,14 @@ fn start(
         return Err(ErrorCode::InvalidTopicException);
     }
     let replica = leader_by_name(call, image, &topic.name, partition.partition_index)?;
-    if !replica.settings.allows_deletion()
-        || replica.settings.mirror().is_some_and(|it| it.is_mirror)
-    {
+    // The state of a function is deleted only by a rebuild.
+    let is_allowed = match image.state_owner(&topic.name) {
+        Some(group) => image
+            .group_configs(group)
+            .is_some_and(|it| is_true(it.get(REBUILDING))),
+        None => replica.settings.allows_deletion(),
+    };
+    if !is_allowed || replica.settings.mirror().is_some_and(|it| it.is_mirror) {
         return Err(ErrorCode::PolicyViolation);
     }
     let offset = match partition.offset {

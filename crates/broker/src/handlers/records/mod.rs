@@ -15,6 +15,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub(super) mod replica_lookup;
 mod restore;
+mod state_target;
 mod storage_limit;
 mod transactional;
 mod validation;

@@ -36,7 +36,7 @@ use tokio::time::{Instant, timeout_at};
 use super::intake::check_and_propose;
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
-use super::{growth, hints, mirror};
+use super::{growth, hints, mirror, state_target};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -356,6 +356,13 @@ fn propose(
     let replica = replica(call, topic, data.index)?;
     check_leader(&replica)?;
     mirror::check_writable(topic, &replica)?;
+    let transactional_id = request_rules.transactional_id.as_deref();
+    state_target::check_writer(
+        call,
+        request_rules.image,
+        (&topic.name, &replica),
+        transactional_id,
+    )?;
     let more_replicas = match request_rules.acks {
         ACKS_ALL => check_min_in_sync(call.broker, topic, data.index, &replica)?,
         _ => None,
@@ -367,7 +374,7 @@ fn propose(
         topic,
         number: data.index,
         partition: &replica.partition,
-        transactional_id: request_rules.transactional_id.as_deref(),
+        transactional_id,
         expected: None,
     };
     Ok(ProposedBatch {

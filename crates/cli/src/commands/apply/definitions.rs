@@ -105,6 +105,7 @@ impl ClusterDefinitions {
                 DefinitionKind::Tenants | DefinitionKind::Acls | DefinitionKind::Quotas => {}
             }
         }
+        super::state_targets::anticipate_retention(&mut present, wanted);
         Ok(present)
     }
 

@@ -97,6 +97,7 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<ClusterDefinitions, CommandError
             }
         }
     }
+    super::state_targets::complete_targets(&mut definitions);
     Ok(definitions)
 }
 

@@ -9,6 +9,7 @@
 //! - `rules`: checking topics against the tenants of the same files;
 //! - `schemas`: the same for schemas, which are in the registry;
 //! - `function_schemas`: the functions that must take up new schemas of their targets;
+//! - `state_targets`: the topics in which stateful functions keep their state;
 //! - `initial`: what a broker applies when a new cluster starts.
 
 mod definitions;
@@ -23,6 +24,7 @@ mod pruning;
 mod rules;
 mod run;
 mod schemas;
+mod state_targets;
 mod tenants;
 
 pub(crate) use initial::{InitialDefinitions, defined_topics, defines_schemas};

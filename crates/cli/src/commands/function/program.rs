@@ -7,6 +7,7 @@ use bytes::Bytes;
 use clap::Args;
 use ottla_job_runner::function::modules::module_hash;
 use ottla_platform::files::read_limited;
+use ottla_protocol::extensions::function_state::FUNCTION_STATEFUL;
 use ottla_protocol::extensions::job_definition::{
     FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_IMMUTABLE, FUNCTION_KEY_MESSAGE,
     FUNCTION_TOMBSTONES, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
@@ -62,6 +63,10 @@ pub(super) struct ProgramArgs {
     /// The fields from which the program takes the key never change, so it can index a compacted topic by them
     #[arg(long)]
     immutable_key: bool,
+
+    /// Give the jq program its newest result for each record's key, as .previous; the only target keeps that state
+    #[arg(long, conflicts_with_all = ["wasm", "key_message"])]
+    pub(super) stateful: bool,
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), String> {
@@ -125,6 +130,7 @@ impl ProgramArgs {
             (FUNCTION_KEY_MESSAGE, self.key_message.clone()),
             (FUNCTION_VALUE_MESSAGE, self.value_message.clone()),
             (FUNCTION_TOMBSTONES, self.tombstones.clone()),
+            (FUNCTION_STATEFUL, self.stateful.then(|| true.to_string())),
             (
                 FUNCTION_KEY_IMMUTABLE,
                 self.immutable_key.then(|| true.to_string()),
@@ -148,6 +154,26 @@ impl ProgramArgs {
                 "a function needs a program: use --jq, --jq-file or --wasm".to_owned(),
             ));
         }
-        self.read()
+        let (configs, module) = self.read()?;
+        warn_of_missing_state(&configs, self.stateful);
+        Ok((configs, module))
+    }
+}
+
+/// Without state, `.previous` is always null, so a sum would silently be that of one record.
+pub(super) fn warn_of_missing_state(configs: &JobChanges, is_stateful: bool) {
+    let code = configs
+        .get(FUNCTION_JQ)
+        .and_then(Option::as_deref)
+        .unwrap_or_default();
+    let is_in_path = |it: char| it.is_alphanumeric() || "_])\"?".contains(it);
+    let is_of_record = |(at, name): (usize, &str)| {
+        !code[..at].ends_with(is_in_path)
+            && !code[at + name.len()..].starts_with(|it: char| it.is_alphanumeric() || it == '_')
+    };
+    if !is_stateful && code.match_indices(".previous").any(is_of_record) {
+        message!(
+            "warning: the program uses .previous, which a record has only in a function that is created with --stateful"
+        );
     }
 }

@@ -1,6 +1,9 @@
 //! The subcommands of `ottla function`.
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand};
+use ottla_protocol::extensions::function_state::{FUNCTION_STATE_RETENTION, FUNCTION_STATEFUL};
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
     FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
@@ -10,13 +13,16 @@ use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
 use super::placement::new_placement;
-use super::program::ProgramArgs;
+use super::program::{ProgramArgs, warn_of_missing_state};
+use super::state::{KeepStateArgs, RebuildArgs, create_target, require_empty};
 use super::trial::TestFunctionArgs;
+use crate::commands::consume::start::ConsumeStart;
 use crate::commands::job::JobArgs;
 use crate::commands::job::definition::{NewJobArgs, update};
+use crate::durations::parse_duration;
 use crate::failure::CommandError;
 
-/// Filter, change and route the records of a topic with a jq program or a WebAssembly module
+/// Filter, change, route and aggregate the records of a topic with a jq program or a WebAssembly module
 ///
 /// The brokers run a function as a job, so the commands of `ottla job` apply to it too.
 #[derive(Debug, Subcommand)]
@@ -24,6 +30,8 @@ pub(crate) enum FunctionCommand {
     Create(CreateFunctionArgs),
     Update(UpdateFunctionArgs),
     Test(TestFunctionArgs),
+    Rebuild(RebuildArgs),
+    KeepState(KeepStateArgs),
     /// List the functions with their states
     List(crate::commands::job::ListJobsArgs),
     #[command(flatten)]
@@ -33,11 +41,14 @@ pub(crate) enum FunctionCommand {
 }
 
 /// Create a function, which writes each of its results exactly once
+///
+/// A stateful function creates its target, and starts with the oldest record unless you give --from.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla function create big --topic orders --to orders.big --jq 'select(.value.total > 100) | del(.value.card)'
   ottla function create route --topic orders --to orders.eu,orders.us --jq '.topic = \"orders.\" + .value.region'
+  ottla function create counts --topic clicks --to counts --stateful --jq '.value = (.previous // 0) + 1'
   ottla function create redact --topic raw --to clean --wasm redact.wasm --env FIELD=ssn")]
 pub(crate) struct CreateFunctionArgs {
     #[command(flatten)]
@@ -58,6 +69,10 @@ pub(crate) struct CreateFunctionArgs {
     /// Copy records that fail to this topic, which is created if necessary [default: the partition waits]
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
+
+    /// Let the state of a key be deleted when it has not changed for this long, such as 7d [default: keep it]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, requires = "stateful")]
+    retention: Option<Duration>,
 }
 
 /// Change a function; it keeps its position and the settings that you do not name
@@ -95,6 +110,14 @@ pub(crate) struct UpdateFunctionArgs {
     /// Make a partition wait at a record that fails
     #[arg(long, conflicts_with = "dead_letters")]
     no_dead_letters: bool,
+
+    /// Let the state of a key be deleted when it has not changed for this long, such as 7d
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    retention: Option<Duration>,
+
+    /// Keep the state of each key until it is deleted
+    #[arg(long, conflicts_with = "retention")]
+    no_retention: bool,
 }
 
 impl FunctionCommand {
@@ -105,13 +128,15 @@ impl FunctionCommand {
             FunctionCommand::Create(command) => command.run().await,
             FunctionCommand::Update(command) => command.run().await,
             FunctionCommand::Test(command) => command.run().await,
+            FunctionCommand::Rebuild(command) => Box::pin(command.run()).await,
+            FunctionCommand::KeepState(command) => command.run().await,
             FunctionCommand::Module(command) => command.run().await,
         }
     }
 }
 
 impl CreateFunctionArgs {
-    async fn run(self) -> Result<(), CommandError> {
+    async fn run(mut self) -> Result<(), CommandError> {
         let (mut configs, module) = self.program.read_required()?;
         let client = self.job.connect().await?;
         configs.extend([
@@ -119,7 +144,27 @@ impl CreateFunctionArgs {
             (FUNCTION_TO, Some(self.to.join(","))),
             (DEAD_LETTER_TOPIC, self.dead_letters),
         ]);
-        if self.partitioner.is_some() {
+        let mut created = None;
+        if self.program.stateful {
+            let retention_ms = self
+                .retention
+                .map(|it| it.as_millis().try_into().unwrap_or(i64::MAX));
+            configs.insert(
+                FUNCTION_STATE_RETENTION,
+                retention_ms.map(|it: i64| it.to_string()),
+            );
+            self.job.from.get_or_insert(ConsumeStart::Earliest);
+            // The cluster rejects several targets.
+            if let [target] = &self.to[..] {
+                created = create_target(&client, (&self.job.topic, target), retention_ms)
+                    .await?
+                    .then_some(target);
+                if created.is_none() {
+                    require_empty(&client, target).await?;
+                }
+            }
+        }
+        if self.partitioner.is_some() || self.program.stateful {
             configs.insert(FUNCTION_PARTITIONER, self.partitioner);
         } else {
             let jq = configs.get(FUNCTION_JQ).and_then(Option::as_deref);
@@ -129,7 +174,19 @@ impl CreateFunctionArgs {
         if let Some(code) = module {
             upload(&client, &code).await?;
         }
-        self.job.create(&client, JobKind::Function, configs).await?;
+        let result = self.job.create(&client, JobKind::Function, configs).await;
+        match created {
+            // After an error without a code, the function may exist and have written results.
+            Some(target)
+                if result.is_err()
+                    && matches!(client.admin().job(&self.job.name).await, Ok(None)) =>
+            {
+                _ = client.admin().delete_topics(&[target]).await;
+            }
+            Some(target) => message!("created topic {target}"),
+            None => {}
+        }
+        result?;
         message!("created function {}", self.job.name);
         Ok(())
     }
@@ -139,6 +196,19 @@ impl UpdateFunctionArgs {
     async fn run(self) -> Result<(), CommandError> {
         let (mut changes, module) = self.program.read()?;
         let (client, job) = self.job.open_as(JobKind::Function).await?;
+        if changes.remove(FUNCTION_STATEFUL).is_some() && !job.is_stateful() {
+            return Err(CommandError::Failed(format!(
+                "function {} was created without state: create a new function with --stateful and a new target",
+                job.name
+            )));
+        }
+        warn_of_missing_state(&changes, job.is_stateful());
+        if self.no_retention || self.retention.is_some() {
+            changes.insert(
+                FUNCTION_STATE_RETENTION,
+                self.retention.map(|it| it.as_millis().to_string()),
+            );
+        }
         if let Some(code) = module {
             upload(&client, &code).await?;
         }
@@ -172,6 +242,12 @@ impl UpdateFunctionArgs {
         }
         update(&client, &job, &changes).await?;
         message!("updated function {}", job.name);
+        if job.is_stateful() && changes.contains_key(FUNCTION_JQ) {
+            message!(
+                "it keeps its state; to compute that with the new program, run `ottla function rebuild {}`",
+                job.name
+            );
+        }
         Ok(())
     }
 }

@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
 use clap::Args;
 use ottla_client::Client;
 use ottla_job_rules::function::codec::{ALL_TARGETS, FunctionCodec, SchemaLookup, as_json};
+use ottla_job_rules::function::state::{PreviousState, StoredState};
 use ottla_job_runner::SystemHost;
 use ottla_job_runner::function::modules::read_module;
 use ottla_job_runner::function::{FunctionWorker, WorkerError, WorkerEvents, worker_start};
 use ottla_platform::clock;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::function_state::KeyRule;
 use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, FUNCTION_TO, FUNCTION_TOPIC, FunctionDefinition, FunctionProgram,
     JobDefinition, PartFormat,
@@ -47,7 +50,7 @@ pub(super) const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
 /// Run a program on sample records and print its results, without writing to a topic
 ///
 /// Without --topic, the command needs no cluster. It then reads JSON objects with key, value, headers and timestamp from
-/// standard input. The exit status is 1 if a record fails.
+/// standard input. With --stateful, each key begins without state. The exit status is 1 if a record fails.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -84,6 +87,8 @@ struct FunctionTrial {
     targets: TrialTargets,
     schemas: Option<SchemaCache>,
     worker: FunctionWorker,
+    /// By key, for a stateful function.
+    states: BTreeMap<Bytes, Option<StoredState>>,
     output: Output,
     records: u64,
     results: usize,
@@ -180,7 +185,8 @@ impl TestFunctionArgs {
         let function = FunctionDefinition {
             target_schemas: known.latest.clone(),
             ..function
-        };
+        }
+        .without_unused_schemas();
         if let (FunctionProgram::Wasm(hash), None) = (&function.program, &module) {
             module = Some(
                 read_module(&self.connect.client_without_settings().await?, hash)
@@ -204,6 +210,7 @@ impl TestFunctionArgs {
                 targets: known,
                 schemas,
                 worker,
+                states: BTreeMap::new(),
                 output,
                 records: 0,
                 results: 0,
@@ -297,9 +304,24 @@ impl FunctionTrial {
             is_in_subject: &|topic, part, name| targets.is_in_subject(topic, part, name),
         };
         let input = [codec.input(&record).map_err(|it| it.to_string())?];
-        let outcomes = self.worker.run((source, partition), &input).await;
+        let key = function
+            .is_stateful
+            .then(|| codec.state_key(&record, &mut KeyRule::default(), (0, 1)))
+            .transpose()?;
+        let previous = key.as_ref().map(|key| {
+            let state = self.states.get(key).and_then(Option::as_ref);
+            state
+                .map(|it| codec.previous(it))
+                .transpose()
+                .map(PreviousState::Given)
+        });
+        let previous = previous.transpose().map_err(|it| it.to_string())?;
+        let outcomes = self
+            .worker
+            .run((source, partition), &input, previous.as_slice())
+            .await;
         let results = outcomes.map_err(|it| it.to_string())?.swap_remove(0)?;
-        if !self.has_targets {
+        if !self.has_targets && key.is_none() {
             let named = results.iter().filter_map(|it| it.topic.clone());
             function
                 .targets
@@ -312,15 +334,24 @@ impl FunctionTrial {
             },
             Vec::new(),
         );
-        codec
-            .outputs(&record, &results, &mut records)
-            .map_err(|it| it.to_string())?;
+        match &key {
+            Some(key) => codec
+                .state_result(&record, key, &results)
+                .map(|it| records.extend(it.map(|it| (0, it)))),
+            None => codec.outputs(&record, &results, &mut records),
+        }
+        .map_err(|it| it.to_string())?;
         let lines = records.iter().map(|(index, written)| {
             let target = &function.targets[*index];
             targets.check(target, written)?;
             Ok(shown(&function, &schemas, target, written))
         });
-        lines.collect()
+        let lines = lines.collect::<Result<_, String>>()?;
+        if let Some((key, (_, result))) = key.zip(records.first()) {
+            self.states
+                .insert(key, StoredState::of(result, Offset::ZERO));
+        }
+        Ok(lines)
     }
 
     async fn load_schemas(&mut self, record: &Record) {

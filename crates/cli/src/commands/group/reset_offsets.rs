@@ -275,9 +275,9 @@ impl From<ResetError> for CommandError {
         match error {
             ResetError::Client(error) => error.into(),
             ResetError::InvalidTarget(reason) => CommandError::Usage(reason),
-            ResetError::HasMembers { .. } | ResetError::Unresolved { .. } => {
-                CommandError::Failed(error.to_string())
-            }
+            ResetError::OfStatefulFunction(_)
+            | ResetError::HasMembers { .. }
+            | ResetError::Unresolved { .. } => CommandError::Failed(error.to_string()),
         }
     }
 }

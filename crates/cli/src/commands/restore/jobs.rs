@@ -6,6 +6,7 @@ use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job};
 use ottla_client::{Client, ClientError, IsolationLevel};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
+use ottla_protocol::extensions::function_state::{KEY_RULE, REBUILDING};
 use ottla_protocol::extensions::job_definition::{
     OPERATING_CONFIGS, PLACEMENT, REDRIVE_TOPIC, RESTART, capture_offset_metadata, job_source,
     redrive_topic,
@@ -58,7 +59,7 @@ pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
             redrive_topic(configs).is_some_and(|it| topics.iter().any(|topic| topic.name == it));
         // The offsets that it was to skip may change.
         configs.retain(|name, _| {
-            [PLACEMENT, MISSED].contains(&name.as_str())
+            [PLACEMENT, MISSED, KEY_RULE, REBUILDING].contains(&name.as_str())
                 || name == REDRIVE_TOPIC && has_redrives
                 || !OPERATING_CONFIGS.contains(&name.as_str())
         });

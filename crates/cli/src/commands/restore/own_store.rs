@@ -217,6 +217,9 @@ async fn mark_restored(
 fn reader_line(job: &Job, positions: &TopicPositions) -> String {
     let next = match job.kind {
         JobKind::Capture => "it continues at the offsets of its table".to_owned(),
+        _ if job.is_stateful() => {
+            "it continues after the newest result in its target, or says why it cannot".to_owned()
+        }
         _ if positions.has(&job.group()) => "it continues at its restored position".to_owned(),
         JobKind::Forward | JobKind::Function | JobKind::Push => format!(
             "it processes all records again, unless you first give it a position with `ottla group reset-offsets {}`",
@@ -231,6 +234,13 @@ fn reader_line(job: &Job, positions: &TopicPositions) -> String {
 
 /// Its position is later than the backup, so it would leave a gap in its results.
 fn writer_line(job: &Job) -> String {
+    if job.is_stateful() {
+        return format!(
+            "Function {} has its state in this topic, and will be paused. When you resume it with `ottla job resume`, it computes the \
+             later results again.",
+            job.name
+        );
+    }
     format!(
         "Job {} writes to this topic, and will be paused, because the topic lacks its later results. To write them again, run \
          `ottla group reset-offsets {} --all-topics --to TIME --execute` with a time before the backup, which can repeat some \

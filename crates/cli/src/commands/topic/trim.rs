@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use ottla_client::admin::{ConfigEntry, ConfigResource};
+use ottla_client::admin::{ConfigEntry, ConfigResource, Job};
 use ottla_client::offsets::positions::lookup_offsets;
 use ottla_client::offsets::target::{ResetTarget, parse_to, time_advice};
 use ottla_client::{Client, OffsetSpec, TopicPartition};
@@ -11,6 +11,7 @@ use ottla_metadata::acl::Operation;
 use ottla_platform::clock;
 use ottla_protocol::CleanupPolicy;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::lookup::KEY_INDEX;
 use serde_json::json;
 
 use crate::confirm::ConfirmArgs;
@@ -208,6 +209,20 @@ async fn check_trimmable(client: &Client, topic: &str) -> Result<(), CommandErro
             && it.value.as_ref().is_some_and(|it| !it.is_empty())
     }) {
         message!("{topic} is a waiting topic: pending records that you delete are not forwarded");
+    }
+    let is_indexed = configs
+        .iter()
+        .flatten()
+        .any(|it| it.name == KEY_INDEX && it.value.as_deref() != Some("none"));
+    if is_indexed
+        && let Ok(jobs) = client.admin().jobs().await
+        && let Some(Job { name, .. }) = jobs
+            .iter()
+            .find(|it| it.is_stateful() && it.target() == topic)
+    {
+        return Err(CommandError::Failed(format!(
+            "{topic} cannot be trimmed, because it has the state of function {name}: use `ottla function rebuild {name}`"
+        )));
     }
     let is_only_compacted = |it: &ConfigEntry| {
         let policy = it.value.as_deref().filter(|_| it.name == "cleanup.policy");

@@ -6,9 +6,11 @@ use std::time::Duration;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::{Job, JobDescription, JobPartition, JobSkip};
+use ottla_client::text::durations::format_seconds;
 use ottla_client::text::escape::escaped_lines;
 use ottla_client::text::quantities::format_bytes;
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::function_state::state_retention_ms;
 use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
@@ -138,6 +140,12 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         dl.facts {
             (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
             (fact("Target", targets(&job)))
+            @if source.is_stateful() {
+                (fact("State", match state_retention_ms(&source.configs) {
+                    Some(ms) => format!("In the target, for {} after a key's last change", format_seconds(ms as f64 / 1000.0)),
+                    None => "In the target, until a key is deleted".to_owned(),
+                }))
+            }
             @if let Some(topic) = source.dead_letter_topic() {
                 (fact("Dead letters", link(&paths::dead_letters(&letter_groups[0]), topic)))
                 (fact("Open dead letters", letters.map_or(DASH.to_owned(), OpenLetters::text)))
@@ -213,6 +221,10 @@ fn definition(source: &Job, may_change: bool) -> Markup {
             h2 { "Program" }
             pre.card.source { (escaped_lines(program)) }
             @if may_change { p.footnote { a href=(change_link(source, FUNCTION_JQ, program)) { "Edit program" } } }
+        }
+        @if source.is_stateful() && may_change {
+            p.footnote { "The program sees the state of each key as " code { ".previous" } ". To compute all states again:" }
+            (command(&ShellCommand::new("ottla function rebuild").name(&source.name)))
         }
         h2 { "Settings" }
         .card.scrolls tabindex="0" role="region" aria-label="settings" { table { tbody {

@@ -55,6 +55,12 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     )
     .by(&["outcome"]),
     counter("ottla_function_results_total", "Results that functions have written."),
+    counter(
+        "ottla_function_state_reads_total",
+        "States that stateful functions have read, once for each key in a transaction, by where they come from: cache or target.",
+    )
+    .by(&["from"]),
+    gauge("ottla_function_state_cache_bytes", "Cached states of stateful functions (limit 1/16 of ottla.memory.budget.bytes)."),
     gauge("ottla_function_workers", "Worker processes of functions (limit ottla.functions.workers.max)."),
     gauge("ottla_function_worker_queue", "Functions that are waiting for a worker process."),
     counter(

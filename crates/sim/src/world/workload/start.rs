@@ -38,6 +38,10 @@ pub(in crate::world) fn start_clients(
         );
         return names;
     }
+    if swarm.has_state {
+        sim.client(name("state".to_owned()), jobs::run_state(shared.clone()));
+        return names;
+    }
     if swarm.has_growth {
         sim.client(
             name("growth".to_owned()),

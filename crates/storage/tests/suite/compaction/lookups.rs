@@ -22,7 +22,7 @@ fn read(log: &Log, mut page: KeyPage) -> Option<KeyAnswer> {
 
 fn query(key: &[u8], is_history: bool) -> KeyQuery {
     KeyQuery {
-        key: key.to_vec().into(),
+        keys: [key.to_vec().into()].into(),
         from: Offset::ZERO,
         is_history,
         records_max: 3,

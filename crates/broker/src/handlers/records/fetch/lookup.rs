@@ -27,6 +27,7 @@ use super::request::FIRST_WITH_TOPIC_IDS;
 struct Lookup {
     broker: Arc<BrokerContext>,
     request: LookupRequest,
+    keys: Arc<[Bytes]>,
     from: Offset,
     deadline: Instant,
     report: LookupReport,
@@ -43,7 +44,7 @@ pub(super) fn handle(call: RequestContext<'_>, fetch: &FetchRequest, field: Byte
     let (Some(request), [asked]) = (LookupRequest::decode(field), &fetch.topics[..]) else {
         return invalid();
     };
-    let [position] = &asked.partitions[..] else {
+    let ([position], Some(keys)) = (&asked.partitions[..], request.keys()) else {
         return invalid();
     };
     let (image, number) = (call.metadata_image(), position.partition);
@@ -60,6 +61,7 @@ pub(super) fn handle(call: RequestContext<'_>, fetch: &FetchRequest, field: Byte
     let mut lookup = Lookup {
         broker: Arc::clone(call.broker),
         request,
+        keys: keys.into(),
         from: Offset(position.fetch_offset.max(0)),
         deadline: Instant::now()
             + Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0)),
@@ -158,10 +160,13 @@ impl Lookup {
             return Ok(FetchPartitionResponse::default());
         }
         let query = KeyQuery {
-            key: self.request.key.clone(),
+            keys: Arc::clone(&self.keys),
             from: self.from,
             is_history: self.request.kind == LookupKind::History,
-            records_max: self.request.records_max.clamp(1, PAGE_RECORDS_MAX) as usize,
+            records_max: self
+                .keys
+                .len()
+                .max(self.request.records_max.clamp(1, PAGE_RECORDS_MAX) as usize),
             record_bytes_max: self.broker.fetches.readers.record_bytes_max(),
         };
         let answer = match self.wait_until_stable(partition, &query).await {
@@ -207,7 +212,11 @@ impl Lookup {
                 last: log_end.0 - 1,
             });
         }
-        let offset = self.request.min_offset.max(Offset(self.from.0 - 1));
+        let mut offset = self.request.min_offset.max(Offset(self.from.0 - 1));
+        if self.request.kind == LookupKind::Many && !PlantedBug::StateReadBeforeFencing.is_active()
+        {
+            offset = offset.max(partition.watermarks().high_watermark.saturating_add(-1));
+        }
         if !self.becomes_stable(partition, offset).await {
             return Err(LookupProblem::NotStable {
                 offset: offset.0,

@@ -1,0 +1,336 @@
+//! Where a stateful function continues, so that it applies no record twice and omits none.
+//!
+//! The position and the results are committed together, but a restore or a failover brings back the source, the target and
+//! the position from different moments. So each result has a [`SourceStamp`], and the position has a [`StateMark`]. If the
+//! mark still describes the target, the position is true. Otherwise the newest result gives the position, provided that the
+//! source still has the record from which that result has come.
+
+use std::cmp::Ordering;
+use std::ops::Range;
+
+use ottla_protocol::Offset;
+use ottla_protocol::records::{Record, RecordHeader};
+
+/// Its value is `OFFSET:FINGERPRINT`, where the fingerprint is a CRC-32C of the timestamp, key and value, in hexadecimal.
+const HEADER: &str = "ottla-source";
+
+/// The record of the source from which a result has come.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct SourceStamp {
+    pub offset: Offset,
+    fingerprint: u32,
+}
+
+/// What a partition of the target was like when a position was committed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct StateMark {
+    /// The position itself. The committed offset is lowered if the source loses its end.
+    pub next: Offset,
+    /// The target's log start offset.
+    pub start: Offset,
+    /// The offset of the newest result in the target, or −1.
+    pub last: Offset,
+    /// Whether compaction can remove that result.
+    pub is_tombstone: bool,
+}
+
+/// A partition of the target in which no transaction is open.
+#[derive(Clone, Debug)]
+pub struct TargetEnd {
+    pub offsets: Range<Offset>,
+    pub newest: Option<Record>,
+    pub has_retention: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Resumption {
+    /// The committed position is true.
+    Unchanged,
+    /// The function continues at this offset, with an empty state.
+    Empty(Offset),
+    /// It continues at `next` if the source passes [`check_source`].
+    After { stamp: SourceStamp, next: Offset },
+}
+
+/// Why the state cannot be trusted.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum StateConflict {
+    #[error("its newest record was not written by a stateful function")]
+    Foreign,
+    #[error("it has been trimmed")]
+    Trimmed,
+    #[error("it has lost its records, or has been created again")]
+    Lost,
+    #[error(
+        "the function's position is missing, and its newest results may have been removed by compaction"
+    )]
+    UnknownPosition,
+    #[error(
+        "it has the result of a record at offset {0} that the source does not have, as after a failover or a restore"
+    )]
+    SourceDiffers(Offset),
+    #[error(
+        "it lacks the results from offset {0} of the source on, and the source may no longer have those records"
+    )]
+    SourceLacks(Offset),
+}
+
+impl SourceStamp {
+    pub fn of(record: &Record) -> SourceStamp {
+        let parts = [&record.key, &record.value].into_iter().flatten();
+        let first = crc32c::crc32c(&record.timestamp.to_be_bytes());
+        SourceStamp {
+            offset: record.offset,
+            fingerprint: parts.fold(first, |sum, it| crc32c::crc32c_append(sum, it)),
+        }
+    }
+
+    /// Replaces any header of this name that the source or the program has given the result.
+    pub fn put_on(self, result: &mut Record) {
+        result.headers.retain(|it| it.key != HEADER);
+        result.headers.push(RecordHeader {
+            key: HEADER.into(),
+            value: Some(format!("{}:{:08x}", self.offset.0, self.fingerprint).into()),
+        });
+    }
+
+    pub fn in_result(result: &Record) -> Option<SourceStamp> {
+        let header = result.headers.iter().rfind(|it| it.key == HEADER)?;
+        let (offset, fingerprint) = str::from_utf8(header.value.as_ref()?)
+            .ok()?
+            .split_once(':')?;
+        Some(SourceStamp {
+            offset: Offset(
+                offset
+                    .parse()
+                    .ok()
+                    .filter(|it| (0..i64::MAX).contains(it))?,
+            ),
+            fingerprint: u32::from_str_radix(fingerprint, 16).ok()?,
+        })
+    }
+
+    /// Whether the source has had this record. `found` is what it has at the offset now. A record that is gone counts only below
+    /// the committed position, since retention and compaction keep the others.
+    pub fn is_in_source(self, found: Option<&Record>, position: Offset) -> bool {
+        found.map_or(self.offset < position, |it| SourceStamp::of(it) == self)
+    }
+}
+
+impl TargetEnd {
+    /// The mark for a function that continues at `next` with this state.
+    pub fn mark(&self, next: Offset) -> StateMark {
+        StateMark {
+            next,
+            start: self.offsets.start,
+            last: self.newest.as_ref().map_or(Offset::NONE, |it| it.offset),
+            is_tombstone: self.newest.as_ref().is_some_and(|it| it.value.is_none()),
+        }
+    }
+
+    /// `mark` is missing if the offset was not committed by the function, but by a command.
+    ///
+    /// # Errors
+    /// The state cannot be trusted.
+    pub fn resumption(
+        &self,
+        position: Offset,
+        mark: Option<StateMark>,
+    ) -> Result<Resumption, StateConflict> {
+        let (now, Range { start, end }) = (self.mark(position), self.offsets.clone());
+        let after_newest = |at_least: Offset| {
+            let stamp = self.newest.as_ref().and_then(SourceStamp::in_result);
+            let stamp = stamp.ok_or(StateConflict::Foreign)?;
+            let next = stamp.offset.next().max(at_least);
+            Ok(Resumption::After { stamp, next })
+        };
+        let is_trimmed = !self.has_retention && start > mark.map_or(Offset::ZERO, |it| it.start);
+        let Some(mark) = mark else {
+            if self.newest.is_none() {
+                return Ok(Resumption::Empty(position));
+            }
+            let found = after_newest(Offset::ZERO)?;
+            // Only the marker of its transaction follows a result that is certainly the last one.
+            let is_certain = end <= now.last.saturating_add(2)
+                || matches!(found, Resumption::After { next, .. } if next == position);
+            return match (is_trimmed, is_certain) {
+                (true, _) => Err(StateConflict::Trimmed),
+                (false, false) => Err(StateConflict::UnknownPosition),
+                (false, true) => Ok(found),
+            };
+        };
+        let is_cleaned = start > mark.last || mark.is_tombstone && end > mark.last;
+        let position = position.min(mark.next);
+        match now.last.cmp(&mark.last) {
+            _ if is_trimmed => Err(StateConflict::Trimmed),
+            Ordering::Greater => after_newest(Offset::ZERO),
+            Ordering::Less if !is_cleaned && self.newest.is_none() => Err(StateConflict::Lost),
+            Ordering::Less if !is_cleaned => after_newest(Offset::ZERO),
+            _ if position == mark.next => Ok(Resumption::Unchanged),
+            _ if self.newest.is_none() => Ok(Resumption::Empty(position)),
+            _ => after_newest(position),
+        }
+    }
+}
+
+/// Checks the source for [`Resumption::After`]. `found` is its record at the offset of the stamp, and `whole_from` is the offset
+/// from which on it has certainly lost no record.
+///
+/// # Errors
+/// The state does not belong to this source, or cannot be completed from it.
+pub fn check_source(
+    (stamp, next): (SourceStamp, Offset),
+    found: Option<&Record>,
+    position: Offset,
+    whole_from: Offset,
+) -> Result<(), StateConflict> {
+    if !stamp.is_in_source(found, position) {
+        Err(StateConflict::SourceDiffers(stamp.offset))
+    } else if next < position.min(whole_from) {
+        Err(StateConflict::SourceLacks(next))
+    } else {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::Resumption::{After, Empty, Unchanged};
+    use super::StateConflict::{
+        Foreign, Lost, SourceDiffers, SourceLacks, Trimmed, UnknownPosition,
+    };
+    use super::*;
+
+    fn record(offset: i64, value: &'static str) -> Record {
+        Record {
+            offset: Offset(offset),
+            timestamp: 1,
+            key: Some("k".into()),
+            value: Some(value.into()),
+            headers: Vec::new(),
+        }
+    }
+
+    /// The newest result is at the offset `last`, and comes from the record at the offset `from`.
+    fn target(offsets: Range<i64>, newest: Option<(i64, i64)>) -> TargetEnd {
+        let newest = newest.map(|(last, from)| {
+            let mut result = record(last, "result");
+            SourceStamp::of(&record(from, "a")).put_on(&mut result);
+            result
+        });
+        TargetEnd {
+            offsets: Offset(offsets.start)..Offset(offsets.end),
+            newest,
+            has_retention: false,
+        }
+    }
+
+    fn after(from: i64, next: i64) -> Result<Resumption, StateConflict> {
+        Ok(After {
+            stamp: SourceStamp::of(&record(from, "a")),
+            next: Offset(next),
+        })
+    }
+
+    /// The records at the offsets 18 and 19 gave no result.
+    const MARK: StateMark = StateMark {
+        next: Offset(20),
+        start: Offset::ZERO,
+        last: Offset(7),
+        is_tombstone: false,
+    };
+
+    #[test]
+    fn the_target_decides_unless_the_mark_describes_it() {
+        for (target, position, expected) in [
+            (target(0..9, Some((7, 17))), 20, Ok(Unchanged)),
+            (target(0..14, Some((12, 30))), 20, after(30, 31)),
+            (target(0..5, Some((3, 9))), 20, after(9, 10)),
+            (target(0..9, Some((3, 9))), 20, after(9, 10)),
+            (target(0..9, Some((7, 17))), 19, after(17, 19)),
+            (target(0..9, Some((7, 17))), 5, after(17, 18)),
+            (target(0..0, None), 20, Err(Lost)),
+            (target(2..9, Some((7, 17))), 20, Err(Trimmed)),
+        ] {
+            assert_eq!(
+                target.resumption(Offset(position), Some(MARK)),
+                expected,
+                "{target:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn results_that_compaction_or_retention_have_removed_are_not_made_again() {
+        let deleted = Some(StateMark {
+            is_tombstone: true,
+            ..MARK
+        });
+        assert_eq!(
+            target(0..9, Some((3, 9))).resumption(Offset(20), deleted),
+            Ok(Unchanged)
+        );
+        assert_eq!(
+            target(0..5, Some((3, 9))).resumption(Offset(20), deleted),
+            after(9, 10)
+        );
+        let expired = TargetEnd {
+            has_retention: true,
+            ..target(9..9, None)
+        };
+        assert_eq!(expired.resumption(Offset(20), Some(MARK)), Ok(Unchanged));
+    }
+
+    #[test]
+    fn an_offset_that_a_command_has_set_counts_only_for_an_empty_target() {
+        let foreign = TargetEnd {
+            newest: Some(record(7, "x")),
+            ..target(0..8, None)
+        };
+        for (target, position, expected) in [
+            (target(9..9, None), 4, Ok(Empty(Offset(4)))),
+            (target(0..9, Some((7, 17))), 0, after(17, 18)),
+            (target(0..9, Some((7, 17))), 99, after(17, 18)),
+            (target(0..12, Some((7, 17))), 18, after(17, 18)),
+            (target(0..12, Some((7, 17))), 0, Err(UnknownPosition)),
+            (target(2..9, Some((7, 17))), 0, Err(Trimmed)),
+            (foreign, 0, Err(Foreign)),
+        ] {
+            assert_eq!(
+                target.resumption(Offset(position), None),
+                expected,
+                "{target:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_source_must_have_the_same_record_and_all_that_are_needed_again() {
+        let found = (SourceStamp::of(&record(9, "a")), Offset(10));
+        let check = |value: Option<_>, position, whole_from| {
+            check_source(
+                found,
+                value.map(|it| record(9, it)).as_ref(),
+                Offset(position),
+                Offset(whole_from),
+            )
+        };
+        assert_eq!(check(Some("a"), 5, i64::MAX), Ok(()));
+        assert_eq!(check(None, 20, 10), Ok(()));
+        assert_eq!(check(Some("b"), 5, 0), Err(SourceDiffers(Offset(9))));
+        assert_eq!(check(None, 5, 0), Err(SourceDiffers(Offset(9))));
+        assert_eq!(check(None, 20, 11), Err(SourceLacks(Offset(10))));
+    }
+
+    proptest! {
+        #[test]
+        fn a_stamp_is_read_as_it_was_written_and_replaces_any_other(offset in 0..i64::MAX, fingerprint: u32) {
+            let (stamp, mut result) = (SourceStamp { offset: Offset(offset), fingerprint }, record(0, "a"));
+            SourceStamp::of(&result).put_on(&mut result);
+            stamp.put_on(&mut result);
+            prop_assert_eq!((SourceStamp::in_result(&result), result.headers.len()), (Some(stamp), 1));
+        }
+    }
+}

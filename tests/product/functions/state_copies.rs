@@ -1,0 +1,132 @@
+//! A stateful function whose source, target and position come back from different moments.
+
+use ottla_client::OffsetSpec;
+use ottla_tests::{Suite, standalone_cases};
+
+use super::state::SUM;
+use crate::product::common::link_site::{settings, start};
+use crate::product::common::records::RecordAccess;
+use crate::product::common::tiered_topic::{DirectoryStore, eventually};
+use crate::product::tiering::backups::on_demand;
+
+pub(crate) fn add(suite: &mut Suite) {
+    standalone_cases!(suite;
+        a_restored_state_is_completed_and_a_restored_source_needs_a_decision,
+        a_state_in_a_backup_file_continues_and_leaves_out_aborted_records,
+        a_state_that_is_ahead_of_its_source_after_a_failover_is_kept_or_rebuilt,
+        a_state_is_rebuilt_from_the_object_store,
+    );
+}
+
+fn a_restored_state_is_completed_and_a_restored_source_needs_a_decision() {
+    let store = DirectoryStore::new();
+    let (_broker, site) = start(on_demand(&store).with("ottla.remote.delete.delay.ms", "3600000"));
+    site.run("topic create in");
+    site.create_stateful(SUM, "");
+    site.write("in", "ann:1 ann:2");
+    site.expect_state("ann", "3");
+    site.run("store backup");
+    site.write("in", "ann:4");
+    site.expect_state("ann", "7");
+
+    site.run("topic delete sums --yes");
+    site.run("restore --topic sums")
+        .expect_text("computes the later results again");
+    site.run("job resume f");
+    site.write("in", "ann:8");
+    eventually("the lost result is made again", || {
+        site.values("sums") == ["1", "3", "7", "15"]
+    });
+
+    // The new records get the offsets of two that are in the state.
+    site.run("topic delete in --yes");
+    site.run("restore --topic in");
+    site.write("in", "ann:100 ann:200 ann:400");
+    site.run("job resume f");
+    site.wait_for("job describe f", "that the source does not have");
+    site.run("get sums ann").expect_lines(&["15"]);
+    site.run("function keep-state f --yes")
+        .expect_error_text("continues at 0:2");
+    site.expect_state("ann", "715");
+    site.expect_error("function keep-state f --yes", "is not waiting");
+    site.run("function rebuild f --yes");
+    site.run("get sums ann").expect_lines(&["703"]);
+}
+
+fn a_state_in_a_backup_file_continues_and_leaves_out_aborted_records() {
+    let ((_old, old), (_new, new)) = (start(settings()), start(settings()));
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("all.backup");
+    old.run("topic create in");
+    old.create_stateful(SUM, "");
+    old.write("in", "ann:1 bob:1 ann:2");
+    // Its record has no key, so it would stop the function.
+    old.transaction("aborted", "in", Some(false));
+    old.write("in", "ann:4");
+    old.run("function rebuild f --yes");
+    old.run("job pause f");
+    old.write("in", "ann:8");
+    old.tool("backup --data").arg(&file).succeed();
+    new.tool("restore").arg(&file).succeed();
+    new.run("job resume f");
+    eventually("the function continues", || {
+        new.values("sums") == ["1", "1", "3", "7", "15"]
+    });
+    new.expect_error("produce sums --key ann --value 0", "function f");
+}
+
+fn a_state_that_is_ahead_of_its_source_after_a_failover_is_kept_or_rebuilt() {
+    let ((mut primary, east), (_standby, west)) = (start(settings()), start(settings()));
+    east.run("topic create in");
+    east.create_stateful(SUM, "");
+    east.write("in", "ann:1 ann:2");
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    west.expect_state("ann", "3");
+    // The standby follows a rebuild.
+    east.run("function rebuild f --yes");
+    eventually("the clusters agree", || {
+        west.tool("link verify dr").run().code == Some(0)
+    });
+    west.expect_error("function rebuild f --yes", "stands by");
+
+    // The mirror of the source stops, while that of the target continues.
+    west.run("link failover dr --topic in --yes");
+    east.write("in", "ann:4");
+    west.expect_state("ann", "7");
+    primary.kill();
+    west.run("link failover dr --yes --accept-differences");
+    west.write("in", "ann:100 ann:200");
+    west.tool("job resume f").run();
+    west.wait_for("job describe f", "that the source does not have");
+    west.run("function keep-state f --yes");
+    west.expect_state("ann", "307");
+}
+
+fn a_state_is_rebuilt_from_the_object_store() {
+    let store = DirectoryStore::new();
+    let (_broker, site) = start(store.settings());
+    site.run("topic create in -c remote.storage.enable=true -c local.retention.bytes=0 -c internal.segment.bytes=4000");
+    site.create_stateful(SUM, "");
+    (0..8).for_each(|_| site.write("in", &["ann:1"; 100].join(" ")));
+    site.expect_state("ann", "800");
+    let access = RecordAccess::at(&site.0);
+    eventually("the oldest records are only in the store", || {
+        let asked = [(
+            ottla_client::TopicPartition::new("in", 0),
+            OffsetSpec::EarliestLocal,
+        )]
+        .into();
+        let listed = access.runtime.block_on(
+            access
+                .client
+                .admin()
+                .list_offsets(asked, ottla_client::IsolationLevel::ReadCommitted),
+        );
+        listed
+            .into_values()
+            .all(|it| it.is_ok_and(|it| it.offset.0 > 0))
+    });
+    site.run("function rebuild f --yes");
+    site.run("get sums ann").expect_lines(&["800"]);
+}
