@@ -278,6 +278,11 @@ async fn open_state<'a>(
                 ),
             }
         })?;
+    // A new function has missed nothing that was deleted before it began.
+    if session.saved.is_none() && mark.last == Offset::NONE {
+        mark.next = mark.next.max(job.partition.watermarks().log_start_offset);
+        session.next = mark.next;
+    }
     if session.opened_at.state != Some(mark) || session.next != mark.next {
         if session.next != mark.next {
             tracing::info!(

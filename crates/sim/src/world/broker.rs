@@ -147,7 +147,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if swarm.has_jobs {
         set.push("log.retention.check.interval.ms=1000".to_owned());
     }
-    if swarm.has_functions {
+    if swarm.has_functions || swarm.has_state {
         set.push("ottla.push.allowed.urls=http://hooks.example".to_owned());
         set.extend(
             swarm
@@ -209,7 +209,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         config.log.memory_budget_bytes = bytes;
     }
     let mut services: Vec<Box<dyn Service>> = Vec::new();
-    if swarm.has_jobs || swarm.has_functions || swarm.has_captures {
+    if swarm.has_jobs || swarm.has_functions || swarm.has_state || swarm.has_captures {
         services.push(Box::new(JobService(Arc::new(SimulatedHost(store_for(
             &handle.store,
             broker,
