@@ -244,7 +244,7 @@ pub struct Holding {
 
 /// Whether a log is compacted, which each replica does independently.
 pub fn is_compacted(partition: &str) -> bool {
-    let topics = ["__consumer_offsets-", "__transaction_state-"];
+    let topics = ["__consumer_offsets-", "__transaction_state-", "totals-"];
     topics.iter().any(|topic| partition.starts_with(topic))
 }
 
