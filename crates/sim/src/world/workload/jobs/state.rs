@@ -115,6 +115,7 @@ async fn receive(shared: &RunState) {
             .pop()
             .expect("each result has a key");
         let state = numbers_in(record.value.as_deref()).pop();
+        tracing::debug!(key, ?state, offset = record.offset.0, headers = ?record.headers, "A result has arrived");
         shared.with_history(|it| it.functions.states.entry(key).or_default().push(state));
     }
 }
