@@ -3,7 +3,7 @@
 //! | part | contents |
 //! |---|---|
 //! | blocks | up to 170 entries of 24 bytes (16 for the sort key, 8 for the offset), then their CRC-32C |
-//! | footer | an [envelope](crate::codec) `OTRN`: Raft group ID, first offset, end offset, leader epoch of the last offset, number of entries, first entry of each block |
+//! | footer | an [envelope](crate::codec) `OTRN`: Raft group ID, first offset, end offset, leader epoch of the last offset, number of entries, first entry of each block, and the byte 1 |
 //! | 4 bytes | the length of the footer |
 
 use std::io;
@@ -57,6 +57,8 @@ pub(crate) struct Run {
     pub(super) count: u64,
     /// The first entry of each block.
     pub(super) firsts: Vec<RunEntry>,
+    /// Its footer lacks the last byte. The purge of a compacted log may then have removed keys that exist.
+    pub(super) may_lack_keys: bool,
     /// A read has found the file corrupt or missing.
     pub(super) is_damaged: AtomicBool,
 }
@@ -114,6 +116,7 @@ impl Run {
             source,
             count: 0,
             firsts: Vec::new(),
+            may_lack_keys: false,
             is_damaged: AtomicBool::new(false),
         };
         let unfinished = temporary_path(&run.path);
@@ -164,6 +167,7 @@ impl Run {
         body.put_i32(self.source.last_epoch.0);
         body.put_u64(self.count);
         put_list(&mut body, &self.firsts, |to, it| it.put(to));
+        body.put_u8(1);
         let footer = encode_envelope(MAGIC, VERSION, &body);
         buffer.put_slice(&footer);
         buffer.put_u32(u32::try_from(footer.len()).map_err(io::Error::other)?);
@@ -205,6 +209,7 @@ impl Run {
                 source,
                 count,
                 firsts,
+                may_lack_keys: body.is_empty(),
                 is_damaged: AtomicBool::new(false),
             })
         };

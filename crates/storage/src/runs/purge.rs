@@ -72,10 +72,19 @@ impl Log {
             words,
             salt: end.0.cast_unsigned(),
         };
-        self.visit_committed(Offset::ZERO, end, RecordParts::WithoutValue, |record| {
-            present.add(record.offset);
-            ControlFlow::Continue(())
-        })?;
+        // A run can end inside a batch, which a read below that end would leave out.
+        self.visit_committed(
+            Offset::ZERO,
+            Offset::MAX,
+            RecordParts::WithoutValue,
+            |record| {
+                if record.offset >= end {
+                    return ControlFlow::Break(());
+                }
+                present.add(record.offset);
+                ControlFlow::Continue(())
+            },
+        )?;
         let is_kept = |it: &RunEntry| {
             it.offset >= end || it.key == KeyHash::ANY.0 || present.may_contain(it.offset)
         };

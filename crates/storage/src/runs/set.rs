@@ -114,10 +114,11 @@ impl LogShared {
 
     fn load_runs(&self, kind: RunKind) -> io::Result<Vec<Arc<Run>>> {
         let (disk, mut runs) = (&*self.dir.disk, Vec::new());
+        let is_purged = kind == RunKind::Keys && self.inner.lock().config.compact;
         for entry in disk.read_dir(&self.directory)? {
             if entry.name.ends_with(kind.suffix()) {
                 let path = self.directory.join(entry.name);
-                match Run::load(disk, path.clone())? {
+                match Run::load(disk, path.clone())?.filter(|it| !(is_purged && it.may_lack_keys)) {
                     Some(run) => runs.push(Arc::new(run)),
                     None => disk.remove_file(&path)?,
                 }

@@ -87,13 +87,21 @@ fn compare_with_scan(log: &Log) {
     if start == Offset::ZERO {
         assert_eq!(scanned, Vec::from_iter(visible(log)));
     }
-    for key in (0..=KEYS as u8).map(|it| [b'k', it]) {
+    let (keys, mut newest) = ((0..=KEYS as u8).map(|it| [b'k', it]), Vec::new());
+    for key in keys.clone() {
         let expected = Vec::from_iter(scanned.iter().filter(|it| it.1.key == key).cloned());
+        newest.extend(expected.last().cloned());
         assert_eq!(look_up(log, query(&key, false)).last(), expected.last());
         if log.key_index() == KeyIndex::History {
             assert_eq!(look_up(log, query(&key, true)), expected);
         }
     }
+    newest.sort_by_key(|it| it.0);
+    let all = KeyQuery {
+        keys: keys.map(|it| it.to_vec().into()).collect(),
+        ..query(b"", false)
+    };
+    assert_eq!(look_up(log, all), newest);
 }
 
 impl CompactionRun {
@@ -167,6 +175,24 @@ fn a_lookup_equals_a_scan_under_transactions_compaction_retention_and_damage() {
             }
             run.logs.iter().for_each(compare_with_scan);
         }
+    }
+}
+
+#[test]
+fn a_purge_keeps_the_keys_of_a_batch_in_which_a_run_ends() {
+    let mut run = CompactionRun::new(1);
+    run.index();
+    // That is one record more than a run takes.
+    let mut builder = BatchBuilder::new(Compression::Lz4);
+    (0..=1_u32 << 18)
+        .for_each(|it| builder.push(run.now_ms, Some(&it.to_be_bytes()), Some(b""), &[]));
+    accepted(run.append(&builder.build().unwrap()));
+    run.commit();
+    let log = &run.logs[0];
+    log.cut_runs(stable_end(log)).unwrap();
+    log.purge_runs().unwrap();
+    for key in [0_u32, 1 << 17, 1 << 18] {
+        assert_eq!(look_up(log, query(&key.to_be_bytes(), false)).len(), 1);
     }
 }
 
