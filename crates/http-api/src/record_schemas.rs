@@ -1,6 +1,7 @@
 //! The schemas of this broker's registry that one user may read, for decoding and encoding records.
 
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key, subject_of};
+use ottla_protocol::extensions::job_definition::job_source;
 use ottla_record_formats::encode::PartEncoder;
 use ottla_record_formats::key_encodings::{KEY_VERSIONS_MAX, KeyEncodingError, key_encodings};
 use ottla_record_formats::{
@@ -73,6 +74,11 @@ pub(crate) fn encode_key(
     text: &str,
 ) -> Result<Vec<Vec<u8>>, KeyEncodingError> {
     let image = rights.broker.metadata_cache.current();
+    // The target of a stateful function has the keys of its source.
+    let source = image
+        .state_owner(topic)
+        .and_then(|it| job_source(image.group_configs(it)?));
+    let topic = source.unwrap_or(topic);
     let subject = subject_of(image.registry(), topic, RecordPart::Key);
     let mut versions = Vec::from_iter(image.registry().versions(&subject).rev());
     if format != DataFormat::Schema || versions.is_empty() || !rights.shows(&subject) {

@@ -5,6 +5,7 @@ use std::io;
 use ottla_client::consumer::LookupError;
 use ottla_client::{ClientError, TopicPartition};
 use ottla_job_rules::function::resume::StateConflict;
+use ottla_protocol::extensions::jobs::KeptPosition;
 use ottla_protocol::{ErrorCode, Offset};
 
 use crate::function::WorkerError;
@@ -51,17 +52,20 @@ pub(crate) enum JobError {
     UnknownPosition(String),
     #[error("the state in {0} cannot be looked up: {1}")]
     NoState(TopicPartition, Box<LookupError>),
+    #[error(
+        "the keys in {0} do not fit those that the function has seen in its source: run `ottla function rebuild`"
+    )]
+    OtherKeys(TopicPartition),
     #[error("topic {0} has been created again")]
     NewTarget(String),
     #[error(
         "the state in {target} cannot be trusted, because {conflict}: compute it again with `ottla function rebuild`, or keep it \
-         and continue at offset {} with `ottla function keep-state`",
-        .kept_position.0
+         with `ottla function keep-state`"
     )]
     DoubtfulState {
         target: TopicPartition,
         conflict: StateConflict,
-        kept_position: (Offset, String),
+        kept_position: Box<KeptPosition>,
     },
 }
 
@@ -77,6 +81,7 @@ impl JobError {
             JobError::SchemaDenied { .. }
             | JobError::InvalidFilter(_)
             | JobError::NoTarget(_)
+            | JobError::OtherKeys(_)
             | JobError::DoubtfulState { .. }
             | JobError::UnknownPosition(_) => true,
             JobError::Io(_)

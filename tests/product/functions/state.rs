@@ -1,7 +1,7 @@
 //! Stateful functions: their results, and what keeps their state right.
 
 use ottla_client::{ClientError, TopicPartition};
-use ottla_protocol::partitioner::partition_for_key;
+use ottla_protocol::partitioner::{key_hashes, partition_for_key};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::metrics_page::{http_address, metric};
@@ -24,7 +24,9 @@ pub(crate) fn add(suite: &mut Suite) {
         a_state_outlasts_a_crash_an_update_and_compaction_and_is_rebuilt,
         only_its_function_changes_a_state,
         a_record_that_would_spoil_a_state_waits_until_it_is_skipped,
+        a_rebuild_follows_the_partitioner_of_most_keys,
         a_state_with_a_schema_is_what_a_reader_decodes,
+        bytes_in_a_state_are_not_mistaken_for_a_string_of_the_record,
         a_key_keeps_its_state_when_its_schema_gets_another_id,
         states_that_do_not_fit_into_the_cache_are_looked_up,
         a_state_expires_only_with_the_retention_of_its_function,
@@ -230,6 +232,38 @@ fn a_record_that_would_spoil_a_state_waits_until_it_is_skipped() {
     broker.expect_values("sums", &["1", "2", "3", "4", "5"]);
 }
 
+fn a_rebuild_follows_the_partitioner_of_most_keys() {
+    let (broker, site) = start(&[]);
+    site.run("topic delete in --yes");
+    site.run("topic create in -p 4");
+    site.create_stateful(SUM, "");
+    let mut keys = (0..).map(|it| {
+        (
+            format!("k{it}"),
+            key_hashes(format!("k{it}").as_bytes()).map(|it| it % 4),
+        )
+    });
+    let mut keys = keys
+        .by_ref()
+        .filter(|(_, [java, c, go])| java != c && c != go);
+    // Someone tries the function with the command, before an application with librdkafka starts.
+    let (first, _) = keys.next().unwrap();
+    site.write("in", &format!("{first}:1"));
+    site.expect_state(&first, "1");
+    let others = Vec::from_iter(keys.take(3));
+    for (key, [_, partition, _]) in &others {
+        site.run(&format!(
+            "produce in --key {key} --value 2 --partition {partition}"
+        ));
+    }
+    broker.expect_job("f", "run `ottla function rebuild`");
+    site.expect_error("function rebuild f --yes", &format!("{first:?}"));
+    site.run("job skip f --yes");
+    others
+        .iter()
+        .for_each(|(key, _)| site.expect_state(key, "2"));
+}
+
 fn a_state_with_a_schema_is_what_a_reader_decodes() {
     let (mut broker, site) = start(&[]);
     let schema = |more: &str| {
@@ -257,10 +291,32 @@ fn a_state_with_a_schema_is_what_a_reader_decodes() {
         "sums-value",
         &schema(r#",{"name":"new","type":"int","default":0}"#),
     );
-    site.run("function update f");
+    let needs_default = format!("if .previous.new != 0 then error end | {program}");
+    broker.function("update f", &needs_default).succeed();
     broker.0.restart().unwrap();
     site.write("in", "k:1 k:1");
     expect(&broker, "default!!!!!");
+}
+
+fn bytes_in_a_state_are_not_mistaken_for_a_string_of_the_record() {
+    let (broker, site) = start(&[]);
+    let schema = r#"{"type":"record","name":"State","fields":[{"name":"data","type":"bytes"},{"name":"note","type":"string"}]}"#;
+    let registry = RegistryClient::of(&broker.0);
+    registry.register("sums-value", &json!({"schema": schema}));
+    registry.register("in-value", &json!({"schema": r#""string""#}));
+    let url = format!("--registry http://{}", http_address(&broker.0).unwrap());
+    for note in ["first", "AAEC"] {
+        site.run(&format!(r#"produce in --key k --value "{note}" -e {url}"#));
+    }
+    let program = r#".value = {note: .value, data: (.previous.data // "AAEC")}"#;
+    site.create_stateful(program, "");
+    broker.expect_job("f", "equals the base64 of bytes in the state");
+    let literal = r#".value = {note: .value, data: {"@literal": .previous.data}}"#;
+    broker.function("update f", literal).succeed();
+    site.wait_for(
+        &format!("get sums k {url}"),
+        r#"{"data":"AAEC","note":"AAEC"}"#,
+    );
 }
 
 fn a_key_keeps_its_state_when_its_schema_gets_another_id() {
@@ -280,6 +336,16 @@ fn a_key_keeps_its_state_when_its_schema_gets_another_id() {
     produce("first", "");
     produce("second", "");
     broker.expect_values("sums", &["1", "2"]);
+    site.run(&format!(r#"get sums {{"id":7}} --encode {url}"#))
+        .expect_lines(&["2"]);
+    // A function that takes the state over learns the ID from its target.
+    site.run("job delete f --yes");
+    let configs = "--set ottla.function.topic=in --set ottla.function.to=sums --set ottla.function.stateful=true";
+    site.run(&format!(
+        "config alter group ottla.job.f {configs} --set ottla.function.jq={SUM}"
+    ));
+    produce("second", "");
+    broker.expect_values("sums", &["1", "2", "3"]);
     produce(
         "third",
         r#",{"name":"region","type":"string","default":"eu"}"#,
@@ -324,11 +390,9 @@ fn a_state_expires_only_with_the_retention_of_its_function() {
         "config alter topic sums --set retention.ms=1 --yes",
         "--retention",
     );
-    site.run("function update f --retention 1s");
+    site.expect_error("function update f --retention 1s", "--yes");
+    site.run("function update f --retention 1s --yes");
     site.expect_state("ann", "");
-    site.run("function update f --retention 1h");
-    site.write("in", "ann:5");
-    broker.expect_values("sums", &["5"]);
     site.run("function update f --no-retention");
     assert!(
         !site
@@ -339,7 +403,7 @@ fn a_state_expires_only_with_the_retention_of_its_function() {
     site.run("job pause f");
     site.run("job resume f");
     site.write("in", "ann:1");
-    site.expect_state("ann", "6");
+    broker.expect_values("sums", &["1"]);
 }
 
 fn a_stateful_function_is_tested_and_applied_from_a_file() {
@@ -355,12 +419,13 @@ fn a_stateful_function_is_tested_and_applied_from_a_file() {
 
     let ((_broker, site), directory) = (start(&[]), tempfile::tempdir().unwrap());
     let file = directory.path().join("jobs.toml");
+    site.run("topic create moves -p 3");
     let apply = |text: &str, options: &str| {
         std::fs::write(&file, text).unwrap();
         site.run(&format!("apply {} {options}", file.display()))
     };
     let text = format!(
-        "[[topic]]\nname = 'moves'\npartitions = 3\n[[group]]\nname = 'ottla.job.f'\n[group.config]\nottla.function.topic = 'moves'\n\
+        "[[topic]]\nname = 'moves'\n[[group]]\nname = 'ottla.job.f'\n[group.config]\nottla.function.topic = 'moves'\n\
          ottla.function.to = 'sums'\nottla.function.stateful = true\nottla.function.jq = '{SUM}'\n"
     );
     for retention in [
@@ -438,6 +503,8 @@ fn other_jobs_feed_a_stateful_function_and_read_its_states() {
     endpoint.wait_for("15");
     assert_eq!(lake.column(&broker, "value"), ["10", "15"]);
     broker.expect_values("counts", &["1", "2"]);
+
+    site.expect_error("function rebuild f --yes", "--accept-repeats");
 
     // A clone is an ordinary topic, with the states of its moment.
     site.run("topic clone sums earlier");

@@ -12,6 +12,7 @@ use crate::product::tiering::backups::on_demand;
 pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         a_restored_state_is_completed_and_a_restored_source_needs_a_decision,
+        a_kept_state_neither_skips_nor_repeats_records,
         a_state_in_a_backup_file_continues_and_leaves_out_aborted_records,
         a_state_that_is_ahead_of_its_source_after_a_failover_is_kept_or_rebuilt,
         a_state_is_rebuilt_from_the_object_store,
@@ -51,6 +52,49 @@ fn a_restored_state_is_completed_and_a_restored_source_needs_a_decision() {
     site.expect_error("function keep-state f --yes", "is not waiting");
     site.run("function rebuild f --yes");
     site.run("get sums ann").expect_lines(&["703"]);
+}
+
+fn a_kept_state_neither_skips_nor_repeats_records() {
+    let store = DirectoryStore::new();
+    let settings = on_demand(&store).with("ottla.remote.delete.delay.ms", "3600000");
+    let (_broker, site) = start(settings.with("log.cleaner.backoff.ms", "100"));
+    site.run("topic create in");
+    site.create_stateful(SUM, "");
+    site.write("in", "ann:1 ann:1 ann:1");
+    site.expect_state("ann", "3");
+    site.run("store backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("in.backup");
+    site.tool("backup --topic in --data").arg(&file).succeed();
+    site.write("in", "ann:10 ann:100 ann:1000");
+    site.expect_state("ann", "1113");
+
+    // The target goes back, and the source has lost one of the records that it needs.
+    site.run("topic delete sums --yes");
+    site.run("restore --topic sums");
+    site.run("topic trim in --before 4 --yes");
+    site.run("job resume f");
+    site.wait_for("job describe f", "may no longer have those records");
+    site.run("function keep-state f --yes");
+    site.expect_state("ann", "1103");
+
+    // The source goes back without the position, and compaction has removed the results of its records.
+    site.run("config alter topic sums --set max.compaction.lag.ms=100 --yes");
+    // Compaction spares the records that no backup has yet.
+    site.run("store backup");
+    eventually("the target is compacted", || {
+        site.values("sums") == ["1103"]
+    });
+    site.run("topic delete in --yes");
+    site.tool("restore --topic in --skip groups")
+        .arg(&file)
+        .succeed();
+    site.write("in", "ann:20000 ann:20000 ann:20000");
+    site.run("job resume f");
+    site.wait_for("job describe f", "cannot be trusted");
+    site.expect_error("function keep-state f --yes", "from 0 to 5");
+    site.run("function keep-state f 0:3 --yes");
+    site.expect_state("ann", "61103");
 }
 
 fn a_state_in_a_backup_file_continues_and_leaves_out_aborted_records() {

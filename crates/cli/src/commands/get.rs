@@ -11,6 +11,7 @@ use ottla_client::consumer::{
 use ottla_client::{Client, IfMissing, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::lookup::{LookupProblem, PAGE_RECORDS_MAX};
+use ottla_record_formats::DataFormat;
 use ottla_record_formats::RecordFilter;
 use tokio::time::Instant;
 
@@ -136,10 +137,21 @@ impl GetArgs {
             )));
         }
         let mut schemas = SchemaCache::new(&client, &self.connect, &self.registry);
+        // The target of a stateful function has the keys of its source.
+        let has_schema =
+            self.encoding.encodes() || self.print.key_format() == Some(DataFormat::Schema);
+        let jobs = if has_schema {
+            client.admin().jobs().await.unwrap_or_default()
+        } else {
+            Vec::new()
+        };
+        let owner = jobs
+            .iter()
+            .find(|it| it.is_stateful() && it.target() == self.topic);
         let keys = self
             .encoding
             .encodings(
-                &self.topic,
+                owner.map_or(&*self.topic, |it| &*it.topic),
                 &self.key,
                 self.print.key_format(),
                 &mut schemas,

@@ -10,7 +10,7 @@
 //! To encode is to use the version of the subject that the controller has chosen for the function. If that is another
 //! Avro type than the source has, and the subject has the source's too, the result keeps the version of the source.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
@@ -30,6 +30,7 @@ use super::events::{RecordEvents, message_for, short_name};
 use super::frames::{
     FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_types,
 };
+use super::state::StoredState;
 
 /// Whether the schema that has this name in the source is a version of the subject for a part of this target.
 pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
@@ -41,6 +42,8 @@ const VALUE_MESSAGE: &str = "ottla-value-message";
 /// Why a tombstone fails.
 pub const UNKNOWN_KEY: &str = "cannot tell which key this tombstone deletes in the target, because it has no value: have the \
     program take the key from the record's key, or test for `.value == null` first";
+const AMBIGUOUS_TEXT: &str = "a string of the record equals the base64 of bytes in the state, or the reverse, so it is not clear \
+    which one the result has: write {\"@literal\": VALUE} for a value that must not be converted";
 
 /// The schema of a part that has the format `text`.
 static TEXT: LazyLock<Schema> = LazyLock::new(|| {
@@ -60,6 +63,8 @@ pub struct FunctionCodec<'a> {
 struct SourcePart<'a> {
     record: &'a Record,
     part: RecordPart,
+    /// The state that a stateful function has seen with this value. A result can have strings of both.
+    state: Option<&'a StoredState>,
     /// All results of the record share them, and few need them.
     numbers: OnceCell<JsonNumbers>,
     texts: OnceCell<SourceTexts>,
@@ -111,9 +116,20 @@ impl FunctionCodec<'_> {
         results: &[FunctionResult],
         records: &mut Vec<(usize, Record)>,
     ) -> Result<(), CodecError> {
+        self.outputs_after(None, original, results, records)
+    }
+
+    pub(super) fn outputs_after(
+        &self,
+        state: Option<&StoredState>,
+        original: &Record,
+        results: &[FunctionResult],
+        records: &mut Vec<(usize, Record)>,
+    ) -> Result<(), CodecError> {
         let parts = [RecordPart::Key, RecordPart::Value].map(|part| SourcePart {
             record: original,
             part,
+            state: state.filter(|_| part == RecordPart::Value),
             numbers: OnceCell::new(),
             texts: OnceCell::new(),
         });
@@ -361,6 +377,12 @@ impl FunctionCodec<'_> {
         let typed = original
             .as_ref()
             .map(|it| (&*it.0, it.0.message_name(&it.1)));
+        let (state_texts, is_ambiguous) = (OnceCell::new(), Cell::new(false));
+        let state_disagrees = |text: &str, kind| {
+            let texts = state_texts.get_or_init(|| self.typed_texts(source.state?));
+            let differs = |it: &SourceTexts| it.contains(text, None) && !it.contains(text, kind);
+            !text.is_empty() && texts.as_ref().is_some_and(differs)
+        };
         let is_source_text = |text: &str, kind: Option<TextKind>| {
             let texts = || {
                 source
@@ -370,7 +392,13 @@ impl FunctionCodec<'_> {
             match kind {
                 _ if origin.is_text => kind != Some(TextKind::Base64),
                 Some(TextKind::Base64) if !typed.is_some_and(|it| it.0.may_have_bytes()) => false,
-                _ => texts().contains(text, kind),
+                _ => {
+                    let is_found = texts().contains(text, kind);
+                    if is_found && kind.is_some() && state_disagrees(text, kind) {
+                        is_ambiguous.set(true);
+                    }
+                    is_found
+                }
             }
         };
         let events = RecordEvents {
@@ -393,6 +421,9 @@ impl FunctionCodec<'_> {
             is_source_number: Some(&|number| numbers().contains(number)),
         };
         let payload = schema.encode_exact(&options, text_of(json, part)?, RESULTS_BYTES_MAX);
+        if is_ambiguous.get() {
+            return Err(CodecError::Invalid(AMBIGUOUS_TEXT.to_owned()));
+        }
         let advice = "To use a newer version of the topic's subject, run `ottla function update`";
         payload
             .map(|it| name.prefix(&it).into())

@@ -12,7 +12,7 @@ use serde::de::IgnoredAny;
 use crate::push::request::tombstone_body;
 
 /// The limit for the JSON of one key or value.
-const DECODED_BYTES_MAX: usize = 16 << 20;
+pub(super) const DECODED_BYTES_MAX: usize = 16 << 20;
 pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Finds the schema with this name for a part of a topic's records, or says why it cannot be used.

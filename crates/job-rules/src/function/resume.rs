@@ -6,7 +6,7 @@
 //! source still has the record from which that result has come.
 
 use std::cmp::Ordering;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Record, RecordHeader};
@@ -26,7 +26,7 @@ pub struct SourceStamp {
 pub struct StateMark {
     /// The position itself. The committed offset is lowered if the source loses its end.
     pub next: Offset,
-    /// The target's log start offset.
+    /// The target's log start offset, or [`Offset::MAX`] if retention may raise that.
     pub start: Offset,
     /// The offset of the newest result in the target, or −1.
     pub last: Offset,
@@ -122,9 +122,56 @@ impl TargetEnd {
     pub fn mark(&self, next: Offset) -> StateMark {
         StateMark {
             next,
-            start: self.offsets.start,
+            start: if self.has_retention {
+                Offset::MAX
+            } else {
+                self.offsets.start
+            },
             last: self.newest.as_ref().map_or(Offset::NONE, |it| it.offset),
             is_tombstone: self.newest.as_ref().is_some_and(|it| it.value.is_none()),
+        }
+    }
+
+    /// Whether the target has lost the result that the mark names, and neither retention nor compaction can be the cause.
+    pub fn is_behind(&self, mark: StateMark) -> bool {
+        let is_cleaned =
+            self.offsets.start > mark.last || mark.is_tombstone && self.offsets.end > mark.last;
+        self.mark(mark.next).last < mark.last && !is_cleaned
+    }
+
+    /// The offsets among which is that of the first record that the state lacks.
+    ///
+    /// `common` is the newest result whose record the source has, and `lost` is the one after it. Each comes with its offset in the
+    /// target. If the two are not neighbors, compaction may have removed the results that would show where the source has changed.
+    pub fn first_unapplied(
+        &self,
+        (position, mark): (Offset, Option<StateMark>),
+        common: Option<(Offset, SourceStamp)>,
+        lost: Option<(Offset, SourceStamp)>,
+    ) -> RangeInclusive<Offset> {
+        let is_true = |mark: &StateMark| !self.is_behind(*mark);
+        let mark = mark.filter(is_true);
+        // The position also counts if the target has records that no function has written.
+        let applied_below = if mark.is_some()
+            || common.or(lost).is_none() && self.mark(position).last >= Offset::ZERO
+        {
+            position
+        } else {
+            Offset::ZERO
+        };
+        let first = common
+            .map_or(Offset::ZERO, |(_, it)| it.offset.next())
+            .max(applied_below);
+        let known = common
+            .map_or(Offset::NONE, |(offset, _)| offset)
+            .max(mark.map_or(Offset::NONE, |it| it.last));
+        // A position that was lowered is where the source has changed.
+        let is_lowered = mark.is_some_and(|it| position < it.next);
+        match lost {
+            Some((offset, stamp)) if !is_lowered && offset > known.saturating_add(2) => {
+                first..=stamp.offset.max(first)
+            }
+            _ => first..=first,
         }
     }
 
@@ -159,13 +206,13 @@ impl TargetEnd {
                 (false, true) => Ok(found),
             };
         };
-        let is_cleaned = start > mark.last || mark.is_tombstone && end > mark.last;
+        let is_behind = self.is_behind(mark);
         let position = position.min(mark.next);
         match now.last.cmp(&mark.last) {
             _ if is_trimmed => Err(StateConflict::Trimmed),
             Ordering::Greater => after_newest(Offset::ZERO),
-            Ordering::Less if !is_cleaned && self.newest.is_none() => Err(StateConflict::Lost),
-            Ordering::Less if !is_cleaned => after_newest(Offset::ZERO),
+            Ordering::Less if is_behind && self.newest.is_none() => Err(StateConflict::Lost),
+            Ordering::Less if is_behind => after_newest(Offset::ZERO),
             _ if position == mark.next => Ok(Resumption::Unchanged),
             _ if self.newest.is_none() => Ok(Resumption::Empty(position)),
             _ => after_newest(position),
@@ -281,6 +328,14 @@ mod tests {
             ..target(9..9, None)
         };
         assert_eq!(expired.resumption(Offset(20), Some(MARK)), Ok(Unchanged));
+        let mark = StateMark {
+            start: expired.mark(MARK.next).start,
+            ..MARK
+        };
+        assert_eq!(
+            target(9..9, None).resumption(Offset(20), Some(mark)),
+            Ok(Unchanged)
+        );
     }
 
     #[test]
@@ -303,6 +358,33 @@ mod tests {
                 expected,
                 "{target:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_kept_state_continues_after_its_own_records_or_admits_that_it_cannot_tell() {
+        let result = |last, from| Some((Offset(last), SourceStamp::of(&record(from, "a"))));
+        let (ahead, behind) = (target(0..40, Some((38, 50))), target(0..5, Some((3, 9))));
+        for (target, position, mark, common, lost, expected) in [
+            (
+                &ahead,
+                20,
+                Some(MARK),
+                result(12, 30),
+                result(14, 33),
+                31..=31,
+            ),
+            (&ahead, 20, Some(MARK), None, result(9, 22), 20..=20),
+            (&ahead, 20, Some(MARK), None, result(38, 50), 20..=50),
+            (&ahead, 15, Some(MARK), None, result(38, 50), 15..=15),
+            (&ahead, 0, None, None, result(38, 50), 0..=50),
+            (&ahead, 99, None, result(38, 50), None, 51..=51),
+            (&ahead, 5, None, None, None, 5..=5),
+            (&behind, 20, Some(MARK), result(3, 9), None, 10..=10),
+            (&target(0..0, None), 20, Some(MARK), None, None, 0..=0),
+        ] {
+            let found = target.first_unapplied((Offset(position), mark), common, lost);
+            assert_eq!(found.start().0..=found.end().0, expected);
         }
     }
 

@@ -11,11 +11,11 @@ use ottla_protocol::Offset;
 use ottla_protocol::extensions::function_state::KeyRule;
 use ottla_protocol::extensions::job_definition::{FunctionDefinition, PartFormat};
 use ottla_protocol::records::{Record, RecordHeader};
-use ottla_schema::{RecordPart, SchemaName, TypeNames};
+use ottla_schema::{ExactOptions, JsonStyle, RecordPart, SchemaName, SourceTexts, TypeNames};
 
 use super::codec::{CodecError, FunctionCodec, as_json, json_string};
-use super::decoding::{decode, schema_header, schema_name};
-use super::frames::{FunctionResult, RecordOutcome, ResultPart, with_types};
+use super::decoding::{DECODED_BYTES_MAX, DecodedJson, decode, schema_header, schema_name};
+use super::frames::{FunctionResult, RESULTS_BYTES_MAX, RecordOutcome, ResultPart, with_types};
 use super::resume::SourceStamp;
 
 const KEY_CHARACTERS_SHOWN: usize = 100;
@@ -140,8 +140,8 @@ impl FunctionCodec<'_> {
         if !learned.admit(&key, partition, partitions) {
             return Err(format!(
                 "the key {} is not in the partition that the partitioner of the other keys would choose, so it could get a second \
-                 state: give all producers the same partitioner, or copy the records with a stateless function that has \
-                 --partitioner murmur2, and read its target",
+                 state: give all producers the same partitioner, or put a stateless function with --partitioner murmur2 in front. If \
+                 it is the earlier keys that were misplaced, run `ottla function rebuild`, which follows most of the recent keys",
                 shown_key(&key)
             ));
         }
@@ -154,51 +154,20 @@ impl FunctionCodec<'_> {
     /// # Errors
     /// It cannot be decoded.
     pub fn previous(&self, state: &StoredState) -> Result<Bytes, CodecError> {
-        let StoredState {
-            value,
-            schema_header,
-            ..
-        } = state;
+        let value = &state.value;
         let is_carried = previous_format(self.function) == Some(PartFormat::Json);
         // No JSON text begins like the ID of a schema.
         if is_carried && SchemaName::read(value).is_none() {
             return Ok(value.clone());
         }
-        let header = schema_header.clone().map(|it| RecordHeader {
-            key: RecordPart::Value.header().into(),
-            value: Some(it),
-        });
-        let record = Record {
-            offset: state.offset_min,
-            timestamp: 0,
-            key: None,
-            value: Some(value.clone()),
-            headers: Vec::from_iter(header),
-        };
-        let format = self.function.value_format;
-        let may_have_schema = matches!(format, PartFormat::Json | PartFormat::Schema)
-            || !self.function.target_schemas.is_empty();
-        // A value that the program has not changed has a schema of the source.
-        let schemas = |target: &str, part, name| match (self.is_in_subject)(target, part, name) {
-            true => (self.schemas)(target, part, name),
-            false => (self.schemas)(self.source, part, name),
-        };
-        if may_have_schema
-            && schema_name(&record, RecordPart::Value).is_some()
-            && let Some(it) = decode(
-                &schemas,
-                &self.function.targets[0],
-                &record,
-                RecordPart::Value,
-            )?
-        {
+        if let Some(it) = self.decode_state(state)? {
             return Ok(if is_carried {
                 it.json.into()
             } else {
                 with_types(it.schema.type_names(), it.message.as_deref(), &it.json)
             });
         }
-        let json = match format {
+        let json = match self.function.value_format {
             PartFormat::Json | PartFormat::Schema => value.clone(),
             PartFormat::Text => json_string(text_of(value)?),
             PartFormat::Bytes => json_string(&BASE64_STANDARD.encode(value)),
@@ -206,14 +175,90 @@ impl FunctionCodec<'_> {
         Ok(with_types(&TypeNames::default(), None, text_of(&json)?))
     }
 
-    /// The record that the results of `original` write to the target, under this key.
+    /// The strings of a state that has a schema.
+    pub(super) fn typed_texts(&self, state: &StoredState) -> Option<SourceTexts> {
+        let it = self.decode_state(state).ok()??;
+        Some(SourceTexts::of(
+            it.json.as_bytes(),
+            Some((&it.schema, it.message.as_deref())),
+        ))
+    }
+
+    /// Returns `None` if the state has no schema.
+    fn decode_state(&self, state: &StoredState) -> Result<Option<DecodedJson>, CodecError> {
+        let header = state.schema_header.clone().map(|it| RecordHeader {
+            key: RecordPart::Value.header().into(),
+            value: Some(it),
+        });
+        let record = Record {
+            offset: state.offset_min,
+            timestamp: 0,
+            key: None,
+            value: Some(state.value.clone()),
+            headers: Vec::from_iter(header),
+        };
+        let may_have_schema = matches!(
+            self.function.value_format,
+            PartFormat::Json | PartFormat::Schema
+        ) || !self.function.target_schemas.is_empty();
+        if !may_have_schema || schema_name(&record, RecordPart::Value).is_none() {
+            return Ok(None);
+        }
+        // A value that the program has not changed has a schema of the source.
+        let schemas = |target: &str, part, name| match (self.is_in_subject)(target, part, name) {
+            true => (self.schemas)(target, part, name),
+            false => (self.schemas)(self.source, part, name),
+        };
+        let decoded = decode(
+            &schemas,
+            &self.function.targets[0],
+            &record,
+            RecordPart::Value,
+        )?;
+        Ok(decoded.map(|it| self.with_defaults(it, &record)))
+    }
+
+    /// A state with an older version of an Avro schema gets the fields of the version with which the function writes, if it fits that.
+    fn with_defaults(&self, stored: DecodedJson, record: &Record) -> DecodedJson {
+        let converted = || {
+            let name = SchemaName::Id(*self.function.target_schemas.values().next()?);
+            if schema_name(record, RecordPart::Value) == Some(name) {
+                return None;
+            }
+            let schema = (self.schemas)(&self.function.targets[0], RecordPart::Value, name).ok()?;
+            if schema.type_name()? != stored.schema.type_name()? {
+                return None;
+            }
+            let options = ExactOptions {
+                source: Some(&stored.schema),
+                ..ExactOptions::default()
+            };
+            let payload = schema
+                .encode_exact(&options, &stored.json, RESULTS_BYTES_MAX)
+                .ok()?;
+            let json = schema
+                .render_as(JsonStyle::Exact, &payload, DECODED_BYTES_MAX)
+                .ok()?;
+            Some((schema, json))
+        };
+        match converted() {
+            Some((schema, json)) => DecodedJson {
+                schema,
+                json,
+                ..stored
+            },
+            None => stored,
+        }
+    }
+
+    /// The record that the results of `original` write to the target, under this key, which had this state.
     ///
     /// # Errors
     /// There are several results, or one has another key or cannot be encoded.
     pub fn state_result(
         &self,
         original: &Record,
-        key: &Bytes,
+        (key, state): (&Bytes, Option<&StoredState>),
         results: &[FunctionResult],
     ) -> Result<Option<Record>, CodecError> {
         let invalid = |why: &str| Err(CodecError::Invalid(why.to_owned()));
@@ -224,8 +269,9 @@ impl FunctionCodec<'_> {
         };
         let mut records = Vec::with_capacity(1);
         match result.key {
-            ResultPart::Unchanged => self.outputs(original, results, &mut records)?,
-            ResultPart::Equal => self.outputs(
+            ResultPart::Unchanged => self.outputs_after(state, original, results, &mut records)?,
+            ResultPart::Equal => self.outputs_after(
+                state,
                 original,
                 &[FunctionResult {
                     key: ResultPart::Unchanged,

@@ -36,6 +36,8 @@ pub(super) struct FunctionState {
     /// It describes the target with all that this session has committed.
     pub(super) mark: StateMark,
     pub(super) cache: StateCache,
+    /// That of the target, as of this step.
+    log_start: Offset,
     /// How many keys one lookup asks for. Large states lower it.
     keys_max: usize,
 }
@@ -96,6 +98,7 @@ impl FunctionState {
             target_id,
             mark,
             cache: job.runner.state_memory.cache(responses),
+            log_start: Offset::ZERO,
             keys_max: KEYS_MAX,
         }
     }
@@ -117,10 +120,12 @@ impl FunctionState {
         configs: &Configs,
     ) -> Result<(), JobError> {
         let page = look_up(job, principal, &self.target, (&[], self.mark.last)).await?;
-        if page.log_start_offset > self.mark.start && state_retention_ms(configs).is_none() {
+        self.log_start = page.log_start_offset;
+        if self.log_start > self.mark.start {
             return Err(JobError::unreadable(&self.target, &"it has been trimmed"));
+        } else if state_retention_ms(configs).is_none() {
+            self.mark.start = self.log_start;
         }
-        self.mark.start = self.mark.start.max(page.log_start_offset);
         Ok(())
     }
 
@@ -136,7 +141,7 @@ impl FunctionState {
             if bytes >= CACHED_BYTES_MAX || missing.len() == self.keys_max {
                 break;
             }
-            let cached = self.cache.get(key, self.mark.start);
+            let cached = self.cache.get(key, self.log_start);
             missing.extend(cached.is_none().then_some(slot));
             let state = cached.cloned().flatten();
             bytes += state.as_ref().map_or(0, |it| it.value.len());

@@ -1,6 +1,6 @@
 //! Reads the ends of a stateful function's topics, to find [where it continues](ottla_job_rules::function::resume).
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
@@ -30,7 +30,7 @@ pub(super) struct PositionFinder<'a> {
     principal: &'a JobPrincipal,
     pub(super) target: TopicPartition,
     pub(super) target_id: TopicId,
-    end: TargetEnd,
+    pub(super) end: TargetEnd,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -79,11 +79,11 @@ impl<'a> PositionFinder<'a> {
         Ok(finder)
     }
 
-    /// Returns the true position. A conflict comes with the position at which the function would keep its state.
+    /// Returns the true position. A conflict comes with the offsets at which the function could continue with its state.
     pub(super) async fn resume(
         &self,
         position: &Position,
-    ) -> Result<Result<StateMark, (StateConflict, StateMark)>, JobError> {
+    ) -> Result<Result<StateMark, (StateConflict, RangeInclusive<Offset>)>, JobError> {
         let seen = position.seen();
         if PlantedBug::StateFollowsGroupOffset.is_active() {
             return Ok(Ok(self.end.mark(seen)));
@@ -108,28 +108,40 @@ impl<'a> PositionFinder<'a> {
         };
         Ok(match found {
             Ok(mark) => Ok(mark),
-            Err(conflict) => Err((conflict, self.end.mark(self.first_unapplied(seen).await?))),
+            Err(conflict) => Err((conflict, self.first_unapplied(position).await?)),
         })
     }
 
     /// Bisects the target for the newest result whose record the source has. The records after that one are new.
-    async fn first_unapplied(&self, position: Offset) -> Result<Offset, JobError> {
-        let (Range { mut start, mut end }, mut next) = (self.end.offsets.clone(), position);
+    async fn first_unapplied(
+        &self,
+        position: &Position,
+    ) -> Result<RangeInclusive<Offset>, JobError> {
+        let (Range { mut start, mut end }, mut common, mut lost) =
+            (self.end.offsets.clone(), None, None);
         while start < end {
             let middle = start.saturating_add((end - start) / 2);
             let result = self
                 .record(&self.target, middle..end, Wanted::First)
                 .await?;
-            if let Some((offset, stamp)) =
-                result.and_then(|it| Some((it.offset, SourceStamp::in_result(&it)?)))
-                && stamp.is_in_source(self.source_record(stamp.offset).await?.as_ref(), position)
+            let result = result.and_then(|it| Some((it.offset, SourceStamp::in_result(&it)?)));
+            if let Some((offset, stamp)) = result
+                && stamp.is_in_source(
+                    self.source_record(stamp.offset).await?.as_ref(),
+                    position.seen(),
+                )
             {
-                (start, next) = (offset.next(), next.max(stamp.offset.next()));
+                (start, common) = (offset.next(), result);
             } else {
-                end = middle;
+                (end, lost) = (middle, result.or(lost));
             }
         }
-        Ok(next)
+        let offsets = self
+            .end
+            .first_unapplied((position.seen(), position.state), common, lost);
+        let marks = self.job.partition.watermarks();
+        let first = marks.log_start_offset.max(*offsets.start());
+        Ok(first..=marks.last_stable_offset.min(*offsets.end()).max(first))
     }
 
     async fn source_record(&self, offset: Offset) -> Result<Option<Record>, JobError> {

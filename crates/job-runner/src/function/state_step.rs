@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
+use ottla_client::{Client, TopicPartition};
 use ottla_job_rules::function::codec::{CodecError, FunctionCodec};
 use ottla_job_rules::function::frames::{
     FunctionResult, RecordOutcome, ResultPart, record_bytes, shortened,
@@ -80,11 +80,7 @@ impl<'a> StateStep<'a> {
         state: &mut FunctionState,
         worker: &mut FunctionWorker,
     ) -> Result<StateStep<'a>, JobError> {
-        let known = plan
-            .image
-            .group_configs(&job.group)
-            .and_then(KeyRule::of)
-            .unwrap_or_default();
+        let known = known_rule(job, plan);
         let (plan, input) = (Arc::clone(plan), Arc::clone(input));
         let step = with_schemas(&job.runner.broker, principal, move |schemas| {
             plan.with_codec(schemas, |codec| {
@@ -178,12 +174,23 @@ impl<'a> StateStep<'a> {
             &previous,
         );
         let outcomes = running.await.map_err(JobError::Worker)?;
+        // Only a schema needs them, and with a schema no key occurs twice in a wave.
+        let has_schema = !step.plan.function.target_schemas.is_empty();
+        let records = step.records[first..first + outcomes.len()]
+            .iter()
+            .take_while(|_| has_schema);
+        let states = Vec::from_iter(records.map(|it| self.states[*it.slot.as_ref().ok()?].clone()));
         let (results, failure) = with_schemas(broker, self.principal, move |schemas| {
             step.plan.with_codec(schemas, |codec| {
                 let mut results = Vec::with_capacity(outcomes.len());
                 let mut all = (first..).zip(&outcomes);
                 let ended = all.try_for_each(|(index, it)| {
-                    step.result(codec, index, it).map(|it| results.push(it))
+                    step.result(
+                        codec,
+                        (index, states.get(index - first).and_then(Option::as_ref)),
+                        it,
+                    )
+                    .map(|it| results.push(it))
                 });
                 (results, ended)
             })
@@ -284,7 +291,7 @@ impl KeyedStep {
     fn result(
         &self,
         codec: &FunctionCodec<'_>,
-        index: usize,
+        (index, state): (usize, Option<&StoredState>),
         outcome: &RecordOutcome,
     ) -> Result<Option<Record>, Failure> {
         let failure = |reason: &String| Failure {
@@ -294,7 +301,7 @@ impl KeyedStep {
         let key = &self.keys[*self.records[index].slot.as_ref().map_err(failure)?];
         let result = codec.state_result(
             self.original(index),
-            key,
+            (key, state),
             outcome.as_ref().map_err(failure)?,
         );
         let result = result.map_err(|error: CodecError| Failure {
@@ -326,6 +333,39 @@ fn as_written(record: Record) -> FunctionResult {
         key: part(record.key),
         value: part(record.value),
         headers: Some(record.headers),
+    }
+}
+
+fn known_rule(job: &Instance, plan: &StepPlan) -> KeyRule {
+    plan.image
+        .group_configs(&job.group)
+        .and_then(KeyRule::of)
+        .unwrap_or_default()
+}
+
+/// A function that takes over the state of a deleted one has to store its keys in the same way.
+pub(super) async fn learn_from_target(
+    (job, principal): (&Instance, &JobPrincipal),
+    plan: &Arc<StepPlan>,
+    result: Record,
+) -> Result<(), JobError> {
+    let (known, shared) = (known_rule(job, plan), Arc::clone(plan));
+    let place = (
+        plan.routes.partition,
+        plan.routes.targets[0].partitions.count,
+    );
+    let learned = with_schemas(&job.runner.broker, principal, move |schemas| {
+        let mut rule = known;
+        let key = shared.with_codec(schemas, |codec| codec.state_key(&result, &mut rule, place));
+        (key.ok() == result.key).then_some(rule)
+    });
+    match learned.await? {
+        Some(rule) if rule == known => Ok(()),
+        Some(rule) => share_rule(job, rule).await,
+        None => Err(JobError::OtherKeys(TopicPartition::new(
+            &*plan.routes.targets[0].name,
+            job.name.partition,
+        ))),
     }
 }
 

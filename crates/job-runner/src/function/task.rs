@@ -22,11 +22,12 @@ use ottla_job_rules::position::Position;
 use ottla_metadata::image::{Configs, MetadataImage};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::function_state::state_retention_ms;
 use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::JobStatus;
+use ottla_protocol::extensions::jobs::{JobStatus, KeptPosition};
 use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -36,7 +37,7 @@ use super::redrive_guard::guarded_topics;
 use super::state::{self, FunctionState};
 use super::state_cache::StateCache;
 use super::state_position::PositionFinder;
-use super::state_step::StateStep;
+use super::state_step::{StateStep, learn_from_target};
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
 use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
@@ -266,18 +267,20 @@ async fn open_state<'a>(
     let mut mark = finder
         .resume(&session.opened_at)
         .await?
-        .map_err(|(conflict, mark)| {
-            let mut position = Position::starting_at(mark.next);
-            position.state = Some(mark);
+        .map_err(|(conflict, offsets)| {
+            let mut position = Position::starting_at(*offsets.start());
+            position.state = Some(finder.end.mark(*offsets.start()));
+            let metadata = job.offset_to_commit(&session.producer, position).metadata;
             JobError::DoubtfulState {
                 target: finder.target.clone(),
                 conflict,
-                kept_position: (
-                    mark.next,
-                    job.offset_to_commit(&session.producer, position).metadata,
-                ),
+                kept_position: Box::new(KeptPosition { offsets, metadata }),
             }
         })?;
+    let plan = Arc::new(plan(job, work, session, progress)?);
+    if let Some(newest) = finder.end.newest {
+        learn_from_target((job, work.principal), &plan, newest).await?;
+    }
     // A new function has missed nothing that was deleted before it began.
     if session.saved.is_none() && mark.last == Offset::NONE {
         mark.next = mark.next.max(job.partition.watermarks().log_start_offset);
@@ -290,12 +293,11 @@ async fn open_state<'a>(
                 "A stateful function continues after the newest result in its target, instead of at its committed offset"
             );
         }
-        let routes = plan(job, work, session, progress)?.routes;
         let _turn = job.runner.transactions.acquire().await;
         commit(
             job,
             (&mut session.producer, work.principal),
-            (FunctionOutput::default(), &routes),
+            (FunctionOutput::default(), &plan.routes),
             (mark.next, Some(&mut mark)),
         )
         .await?;
@@ -321,6 +323,10 @@ async fn step(
     if let Some(state) = &mut session.state {
         state.check_target(&job.runner.broker.metadata_cache.current())?;
         state.cache.trim();
+        // The position must say so before retention deletes anything, even if no record arrives.
+        if state_retention_ms(work.configs).is_some() && state.mark.start != Offset::MAX {
+            (state.mark.start, session.saved) = (Offset::MAX, Some(Offset::NONE));
+        }
     }
     let watermarks = job.partition.watermarks();
     skip_deleted(job, session, progress, watermarks.log_start_offset);
@@ -612,7 +618,7 @@ fn publish(
         detail: blocked.map(|it| it.error.clone()),
         rejected_offset: blocked.map(|it| it.offset),
         kept_position: match error {
-            Some(JobError::DoubtfulState { kept_position, .. }) => Some(kept_position.clone()),
+            Some(JobError::DoubtfulState { kept_position, .. }) => Some((**kept_position).clone()),
             _ => None,
         },
         principal: settings.principal.clone(),

@@ -51,6 +51,19 @@ impl KeyRule {
         rule.excluded.contains(&false).then_some(rule)
     }
 
+    /// Excludes the partitioners that explain fewer of these keys than another. Each key comes with its partition.
+    pub fn of_most(keys: &[(Vec<u8>, usize)], partitions: usize) -> KeyRule {
+        let explained = [0, 1, 2].map(|at| {
+            keys.iter()
+                .filter(|(key, partition)| key_hashes(key)[at] as usize % partitions == *partition)
+                .count()
+        });
+        KeyRule {
+            excluded: explained.map(|count| explained.iter().any(|it| *it > count)),
+            schema_id: None,
+        }
+    }
+
     /// The value of [`KEY_RULE`].
     pub fn items(&self) -> String {
         let excluded = EXCLUSIONS.iter().zip(self.excluded).filter(|it| it.1);

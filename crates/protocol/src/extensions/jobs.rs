@@ -60,6 +60,15 @@ pub const STANDS_BY: &str = "it stands by until";
 /// The upper 16 bits of the producer IDs of jobs. The controller hands out IDs from 0 upward, and never reaches them.
 const PRODUCER_MARK: i64 = 0x4a4f;
 
+/// Where a stateful function could continue with a state that it does not trust.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct KeptPosition {
+    /// The first record that the state lacks has one of these offsets. Usually there is only one.
+    pub offsets: std::ops::RangeInclusive<Offset>,
+    /// The metadata with which the first of them would be committed.
+    pub metadata: String,
+}
+
 /// What a job is doing in one partition.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
@@ -72,9 +81,9 @@ pub struct JobStatus {
     pub detail: Option<String>,
     /// The record that has failed or that the target rejects, if that is the reason.
     pub rejected_offset: Option<Offset>,
-    /// If a stateful function does not trust its state, the offset and the metadata with which it would keep that state.
+    /// If a stateful function does not trust its state, where it could continue with that state.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub kept_position: Option<(Offset, String)>,
+    pub kept_position: Option<KeptPosition>,
     /// Whose permissions it has.
     pub principal: String,
     /// About this many records are still to be processed. Canceled records count until they are due.

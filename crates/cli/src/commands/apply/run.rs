@@ -123,6 +123,7 @@ impl ApplyArgs {
             return export_all(&client).await;
         }
         let present = self.read_cluster(&client, &wanted).await?;
+        super::state_targets::follow_sources(&present, &mut wanted);
         tenants::add_topic_defaults(&client, &present, &mut wanted).await?;
         let mut changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;

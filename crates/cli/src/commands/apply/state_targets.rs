@@ -1,5 +1,7 @@
 //! The target of a stateful function gets its configs from the function, so the files need not repeat them.
 
+use std::collections::BTreeMap;
+
 use ottla_protocol::extensions::function_state::{
     state_retention_ms, state_target, target_configs,
 };
@@ -31,6 +33,18 @@ pub(super) fn complete_targets(wanted: &mut ClusterDefinitions) {
             topic
                 .configs
                 .extend(configs.filter_map(|(name, value)| Some((name.to_owned(), value?))));
+        }
+    }
+}
+
+/// A target without a number of partitions gets that of its source.
+pub(super) fn follow_sources(present: &ClusterDefinitions, wanted: &mut ClusterDefinitions) {
+    for function in wanted.groups.values() {
+        let count_in =
+            |all: &BTreeMap<String, TopicDefinition>| all.get(job_source(function)?)?.partitions;
+        let count = count_in(&wanted.topics).or_else(|| count_in(&present.topics));
+        if let Some(target) = state_target(function).and_then(|it| wanted.topics.get_mut(it)) {
+            target.partitions = target.partitions.or(count);
         }
     }
 }

@@ -6,6 +6,7 @@ use std::thread;
 use ottla_client::{Client, ClientError, IsolationLevel};
 use ottla_job_rules::placement::base_of_keys;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::function_state::KeyRule;
 use ottla_protocol::partitioner::partition_for_key;
 
 use crate::countdown::Countdown;
@@ -85,6 +86,18 @@ pub(in crate::commands) async fn require_java_placement(
         ))),
         None => Ok(()),
     }
+}
+
+/// The value of `ottla.job.keys` for a stateful function, so that a few stray keys do not decide about all others.
+pub(super) async fn key_rule(
+    client: &Client,
+    source: &str,
+) -> Result<Option<String>, CommandError> {
+    let Some(count @ 2..) = partition_count(client, source).await? else {
+        return Ok(None);
+    };
+    let items = KeyRule::of_most(&newest_keys(client, source, count).await?, count).items();
+    Ok(Some(items).filter(|it| !it.is_empty()))
 }
 
 /// Returns `None` if the topic does not exist for this user. The cluster then decides about the function.

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use ottla_protocol::extensions::function_state::{FUNCTION_STATE_RETENTION, FUNCTION_STATEFUL};
+use ottla_protocol::extensions::function_state::{
+    FUNCTION_STATE_RETENTION, FUNCTION_STATEFUL, KEY_RULE, state_retention_ms,
+};
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
     FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
@@ -12,13 +14,14 @@ use ottla_protocol::extensions::job_definition::{
 use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
-use super::placement::new_placement;
+use super::placement::{key_rule, new_placement};
 use super::program::{ProgramArgs, warn_of_missing_state};
 use super::state::{KeepStateArgs, RebuildArgs, create_target, require_empty};
 use super::trial::TestFunctionArgs;
 use crate::commands::consume::start::ConsumeStart;
 use crate::commands::job::JobArgs;
 use crate::commands::job::definition::{NewJobArgs, update};
+use crate::confirm::ConfirmArgs;
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
 
@@ -118,6 +121,9 @@ pub(crate) struct UpdateFunctionArgs {
     /// Keep the state of each key until it is deleted
     #[arg(long, conflicts_with = "retention")]
     no_retention: bool,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
 }
 
 impl FunctionCommand {
@@ -153,6 +159,7 @@ impl CreateFunctionArgs {
                 FUNCTION_STATE_RETENTION,
                 retention_ms.map(|it: i64| it.to_string()),
             );
+            configs.insert(KEY_RULE, key_rule(&client, &self.job.topic).await?);
             self.job.from.get_or_insert(ConsumeStart::Earliest);
             // The cluster rejects several targets.
             if let [target] = &self.to[..] {
@@ -203,6 +210,19 @@ impl UpdateFunctionArgs {
             )));
         }
         warn_of_missing_state(&changes, job.is_stateful());
+        let old =
+            state_retention_ms(&job.configs).map(|it| Duration::from_millis(it.unsigned_abs()));
+        if job.is_stateful()
+            && self
+                .retention
+                .is_some_and(|new| old.is_none_or(|old| new < old))
+        {
+            let what = format!(
+                "delete all states in topic {} that are older than the new retention",
+                job.target()
+            );
+            self.confirm.ask_on_cluster(&client, &what)?;
+        }
         if self.no_retention || self.retention.is_some() {
             changes.insert(
                 FUNCTION_STATE_RETENTION,

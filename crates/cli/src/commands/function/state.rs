@@ -6,19 +6,25 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, NewTopic};
 use ottla_client::{Client, ClientError, IsolationLevel, TopicPartition};
+use ottla_job_rules::function::resume::StateMark;
+use ottla_job_rules::position::Position;
+use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::extensions::function_state::{
     KEY_RULE, REBUILDING, state_retention_ms, target_configs,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, MISSED, PAUSED, SKIP};
+use ottla_protocol::extensions::jobs::{JobState, KeptPosition, MISSED, PAUSED, SKIP};
 use ottla_protocol::{CleanupPolicy, ErrorCode, Offset};
 use tokio::time::{Instant, sleep};
 
+use super::placement::key_rule;
 use crate::commands::job::JobArgs;
+use crate::commands::job::change::parse_record;
 use crate::confirm::ConfirmOrDryRunArgs;
 use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::findings::some_of;
 use crate::quantities::counted;
 use crate::scan::{self, OffsetRanges};
 use crate::topic_names::explained;
@@ -30,7 +36,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Empty the target of a stateful function, and compute all states again from its source
 ///
 /// Lookups and consumers of the target see the states grow again. They get no tombstone for a key that no longer has a state.
-/// If the command is interrupted, run it again.
+/// Records that were skipped fail again, and must be skipped again. If the command is interrupted, run it again.
 #[derive(Args, Debug)]
 pub(crate) struct RebuildArgs {
     #[command(flatten)]
@@ -39,6 +45,10 @@ pub(crate) struct RebuildArgs {
     /// Rebuild although the source is compacted or has lost its oldest records, so that the states will lack those
     #[arg(long)]
     accept_loss: bool,
+
+    /// Rebuild although other jobs read the target, and will receive all results a second time
+    #[arg(long)]
+    accept_repeats: bool,
 
     #[command(flatten)]
     confirm: ConfirmOrDryRunArgs,
@@ -52,6 +62,10 @@ pub(crate) struct RebuildArgs {
 pub(crate) struct KeepStateArgs {
     #[command(flatten)]
     job: JobArgs,
+
+    /// The first record of the source that the state lacks, for each partition in which the function cannot tell
+    #[arg(value_name = "PARTITION:OFFSET", value_parser = parse_record)]
+    offsets: Vec<(i32, Offset)>,
 
     #[command(flatten)]
     confirm: ConfirmOrDryRunArgs,
@@ -151,6 +165,20 @@ impl RebuildArgs {
             job.target(),
         );
         let source = self.source_ranges(&client, &job).await?;
+        let readers = admin
+            .jobs()
+            .await?
+            .into_iter()
+            .filter(|it| *it.topic == *target && it.kind != JobKind::Capture);
+        let readers = Vec::from_iter(readers.map(|it| it.name));
+        if !readers.is_empty() && !self.accept_repeats {
+            return Err(CommandError::Failed(format!(
+                "these jobs read topic {target}, and would process all results a second time: {}. To rebuild anyway, use \
+                 --accept-repeats, and afterward rebuild each stateful function that depends on the topic",
+                some_of(&readers)
+            )));
+        }
+        let key_rule = key_rule(&client, &job.topic).await?;
         // Nothing is before offset 0, so this only finds out whether the user may empty the target.
         let nothing = [(TopicPartition::new(target, 0), Offset::ZERO)].into();
         if admin.describe_topic(target).await.is_ok() {
@@ -193,9 +221,13 @@ impl RebuildArgs {
         {
             empty(&client, target).await?;
         }
-        let removals =
-            [REBUILDING, KEY_RULE, SKIP, MISSED, PAUSED].map(|it| AlterConfigOp::new(it, None));
-        admin.alter_configs(&group, &removals, false).await?;
+        let removals = [REBUILDING, SKIP, MISSED, PAUSED].map(|it| AlterConfigOp::new(it, None));
+        let changes = [
+            &removals[..],
+            &[AlterConfigOp::new(KEY_RULE, key_rule.as_deref())],
+        ]
+        .concat();
+        admin.alter_configs(&group, &changes, false).await?;
         follow(&client, &job, &source).await?;
         message!("rebuilt function {}", job.name);
         Ok(())
@@ -310,16 +342,43 @@ async fn follow(client: &Client, job: &Job, source: &OffsetRanges) -> Result<(),
 }
 
 impl KeepStateArgs {
+    fn position(&self, number: i32, kept: &KeptPosition) -> Result<CommittedOffset, CommandError> {
+        let (first, last) = (*kept.offsets.start(), *kept.offsets.end());
+        let named = self
+            .offsets
+            .iter()
+            .find(|(partition, _)| *partition == number)
+            .map(|(_, offset)| *offset);
+        let offset = named
+            .or((first == last).then_some(first))
+            .filter(|it| kept.offsets.contains(it));
+        let offset = offset.ok_or_else(|| {
+            CommandError::Failed(format!(
+                "in partition {number}, the first record that the state lacks has an offset from {first} to {last}, and the target \
+                 does not show more: name it as {number}:OFFSET. It is the offset at which the source ended after the restore or failover"
+            ))
+        })?;
+        let mut saved = SavedPosition::decode(first, &kept.metadata)
+            .ok_or_else(|| CommandError::failed("the broker has sent an invalid position"))?;
+        let mark = saved
+            .position
+            .state
+            .map(|it| StateMark { next: offset, ..it });
+        saved.position = Position::starting_at(offset);
+        saved.position.state = mark;
+        Ok(CommittedOffset {
+            metadata: saved.encode(),
+            ..CommittedOffset::new(offset)
+        })
+    }
+
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (client, job) = open_stateful(&self.job).await?;
         let (admin, mut positions) = (client.admin(), BTreeMap::new());
         let described = admin.describe_job(job.clone()).await?;
         for (number, partition) in (0..).zip(&described.partitions) {
-            if let Some((offset, metadata)) = partition.status.kept_position.clone() {
-                let position = CommittedOffset {
-                    metadata,
-                    ..CommittedOffset::new(offset)
-                };
+            if let Some(kept) = &partition.status.kept_position {
+                let position = self.position(number, kept)?;
                 positions.insert(TopicPartition::new(job.topic.clone(), number), position);
             }
         }

@@ -336,7 +336,11 @@ impl FunctionTrial {
         );
         match &key {
             Some(key) => codec
-                .state_result(&record, key, &results)
+                .state_result(
+                    &record,
+                    (key, self.states.get(key).and_then(Option::as_ref)),
+                    &results,
+                )
                 .map(|it| records.extend(it.map(|it| (0, it)))),
             None => codec.outputs(&record, &results, &mut records),
         }

@@ -83,7 +83,7 @@ fn parse_restart(text: &str) -> Result<RestartArg, String> {
         .map(RestartArg)
 }
 
-fn parse_record(text: &str) -> Result<(i32, Offset), String> {
+pub(in crate::commands) fn parse_record(text: &str) -> Result<(i32, Offset), String> {
     parse_partition_offset(text)
         .ok_or_else(|| "expected PARTITION:OFFSET, such as 2:1700".to_owned())
 }

@@ -8,7 +8,7 @@
 //! - `definition`: what creating a function and creating a push subscription have in common;
 //! - `retry`: create the topics for the retries of a group.
 
-mod change;
+pub(super) mod change;
 pub(super) mod definition;
 mod logs;
 mod retry;

@@ -64,6 +64,10 @@ pub(in crate::commands) struct KeyEncodingArgs {
 }
 
 impl KeyEncodingArgs {
+    pub(in crate::commands) fn encodes(&self) -> bool {
+        self.encode
+    }
+
     /// Returns the bytes that `ottla produce` would send, and then the other [encodings](key_encodings) of a key with a schema.
     pub(in crate::commands) async fn encodings(
         &self,
