@@ -390,9 +390,8 @@ fn a_state_expires_only_with_the_retention_of_its_function() {
         "config alter topic sums --set retention.ms=1 --yes",
         "--retention",
     );
-    let unconfirmed = site.tool("function update f --retention 1s").run();
-    assert_eq!(unconfirmed.code, Some(2), "{}", unconfirmed.stderr);
-    site.run("function update f --retention 1s --yes");
+    site.expect_error("function update f --retention 1s", "--accept-loss");
+    site.run("function update f --retention 1s --accept-loss");
     site.expect_state("ann", "");
     site.run("function update f --no-retention");
     assert!(

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::extensions::function_state::FUNCTION_STATEFUL;
+use ottla_protocol::extensions::job_definition::{FUNCTION_TO, FUNCTION_TOPIC};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::links::LINK_RESOURCE;
 use ottla_protocol::extensions::tenants::TENANT_RESOURCE;
 use ottla_protocol::records::restored::RESTORING;
@@ -19,15 +22,19 @@ use crate::snapshot::{SnapshotProgress, SnapshotReader, snapshot_records};
 use crate::testing::topic_id;
 
 const NAMES: [&str; 3] = ["a", "b.c", "b_c"];
+const GROUP: i8 = 32;
 
 /// The resource type, name and value of configs from which the image derives something.
-const CONFIGS: [(i8, &str, &str); 8] = [
+const CONFIGS: [(i8, &str, &str); 11] = [
     (2, MIRROR_HISTORY, "link"),
     (2, RESTORING, "true"),
     (2, "ottla.partitions.max", "8"),
     (2, "ottla.forward.to", "a"),
     (2, "remote.storage.enable", "true"),
     (4, "log.retention.ms", "5"),
+    (GROUP, FUNCTION_STATEFUL, "true"),
+    (GROUP, FUNCTION_TO, ""),
+    (GROUP, FUNCTION_TOPIC, "a"),
     (LINK_RESOURCE, "bootstrap.servers", "other:9092"),
     (TENANT_RESOURCE, "prefixes", "acme."),
 ];
@@ -109,9 +116,16 @@ fn related(mut record: MetadataRecord, choice: usize, image: &MetadataImage) -> 
         MetadataRecord::TopicOrigin(it) => it.topic_id = topic,
         MetadataRecord::Config(_) | MetadataRecord::ProducerIds(_) if other % 7 > 0 => {
             let (resource_type, config, value) = CONFIGS[other % CONFIGS.len()];
+            // The controller lets no two functions keep their state in the same topic.
+            let value = if config == FUNCTION_TO { &name } else { value };
+            let prefix = if resource_type == GROUP {
+                ID_PREFIX
+            } else {
+                ""
+            };
             return MetadataRecord::Config(ConfigRecord {
                 resource_type,
-                resource_name: name,
+                resource_name: format!("{prefix}{name}"),
                 name: config.to_owned(),
                 value: (other % 5 > 0).then(|| value.to_owned()),
             });

@@ -21,7 +21,6 @@ use super::trial::TestFunctionArgs;
 use crate::commands::consume::start::ConsumeStart;
 use crate::commands::job::JobArgs;
 use crate::commands::job::definition::{NewJobArgs, update};
-use crate::confirm::ConfirmArgs;
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
 
@@ -122,8 +121,9 @@ pub(crate) struct UpdateFunctionArgs {
     #[arg(long, conflicts_with = "retention")]
     no_retention: bool,
 
-    #[command(flatten)]
-    confirm: ConfirmArgs,
+    /// Shorten the retention, although that deletes the states that are older
+    #[arg(long, requires = "retention")]
+    accept_loss: bool,
 }
 
 impl FunctionCommand {
@@ -213,15 +213,15 @@ impl UpdateFunctionArgs {
         let old =
             state_retention_ms(&job.configs).map(|it| Duration::from_millis(it.unsigned_abs()));
         if job.is_stateful()
+            && !self.accept_loss
             && self
                 .retention
                 .is_some_and(|new| old.is_none_or(|old| new < old))
         {
-            let what = format!(
-                "delete all states in topic {} that are older than the new retention",
+            return Err(CommandError::Failed(format!(
+                "a shorter retention deletes the older states in topic {}: to set it anyway, use --accept-loss",
                 job.target()
-            );
-            self.confirm.ask_on_cluster(&client, &what)?;
+            )));
         }
         if self.no_retention || self.retention.is_some() {
             changes.insert(
