@@ -26,7 +26,7 @@ use ottla_schema::{
 use super::decoding::{BYTE_ORDER_MARK, data_of, decode, schema_header, schema_name};
 pub use super::decoding::{CodecError, SchemaLookup, WebhookBody, as_json, webhook_body};
 pub use super::events::EventCheck;
-use super::events::{RecordEvents, message_for, short_name};
+use super::events::RecordEvents;
 use super::frames::{
     FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_types,
 };
@@ -38,7 +38,7 @@ pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
 /// The topic of a tombstone that has to reach every target, because the program routes records by their values.
 pub const ALL_TARGETS: &str = "*";
 /// The header with the message type of a value that has lost its schema.
-const VALUE_MESSAGE: &str = "ottla-value-message";
+pub(super) const VALUE_MESSAGE: &str = "ottla-value-message";
 /// Why a tombstone fails.
 pub const UNKNOWN_KEY: &str = "cannot tell which key this tombstone deletes in the target, because it has no value: have the \
     program take the key from the record's key, or test for `.value == null` first";
@@ -60,9 +60,9 @@ pub struct FunctionCodec<'a> {
 }
 
 /// The key or the value of a record of the source.
-struct SourcePart<'a> {
-    record: &'a Record,
-    part: RecordPart,
+pub(super) struct SourcePart<'a> {
+    pub(super) record: &'a Record,
+    pub(super) part: RecordPart,
     /// The state that a stateful function has seen with this value. A result can have strings of both.
     state: Option<&'a StoredState>,
     /// All results of the record share them, and few need them.
@@ -71,7 +71,7 @@ struct SourcePart<'a> {
 }
 
 /// A schema, and the bytes that it describes.
-type TypedPayload = (Arc<Schema>, Vec<u8>);
+pub(super) type TypedPayload = (Arc<Schema>, Vec<u8>);
 
 /// What becomes of a key or a value.
 enum Written {
@@ -430,84 +430,10 @@ impl FunctionCodec<'_> {
             .map_err(|why| mismatch(format!("{why}. {advice}")))
     }
 
-    /// Chooses the Protobuf message type: the one that the user has named, else that of the source, else the first. A record
-    /// never becomes another type of its own topic unless the user has named that type.
-    fn message_in<'s>(
+    pub(super) fn original(
         &self,
-        (name, schema): (SchemaName, &'s Schema),
-        &SourcePart { record, part, .. }: &SourcePart<'_>,
-        original: Option<&TypedPayload>,
-    ) -> Result<Option<&'s str>, String> {
-        let is_protobuf = schema.schema_type() == SchemaType::Protobuf;
-        if let Some(name) = self
-            .named_message(part)
-            .filter(|_| is_protobuf || self.function.targets.len() == 1)
-        {
-            let missing = || {
-                format!(
-                    "it has no Protobuf message {name}: correct --{}-message",
-                    part.name()
-                )
-            };
-            return schema.find_message(name).map(Some).ok_or_else(missing);
-        }
-        let same_language = original.filter(|it| it.0.schema_type() == schema.schema_type());
-        let Some((own, payload)) = same_language else {
-            let mut headers = record.headers.iter().filter(|_| part == RecordPart::Value);
-            let noted = headers.rfind(|it| it.key == VALUE_MESSAGE);
-            let noted = noted.and_then(|it| str::from_utf8(it.value.as_ref()?).ok());
-            let Some(own) = original.map_or(noted, |it| it.0.message_type(&it.1)) else {
-                return Ok(None);
-            };
-            return message_for(schema, own, |other| {
-                original.is_some_and(|it| it.0.find_message(short_name(other)).is_some())
-                    || original.is_none() && schema.has_several_messages()
-                    || (self.are_distinct_events)(part, own, other)
-            });
-        };
-        let names = [own.message_name(payload), own.local_message_name(payload)];
-        let same = names.into_iter().find_map(|it| schema.find_message(it?));
-        // The first message is selected by the index 0.
-        let is_other_type = || match schema.local_message_name(&[0]) {
-            Some(first) if own.find_message(first).is_some() => true,
-            Some(_)
-                if let Some((own_name, first)) = names[0].zip(schema.message_name(&[0]))
-                    && (own.knows_message(first)
-                        || (self.are_distinct_events)(part, own_name, first)) =>
-            {
-                true
-            }
-            first => {
-                let names = own.type_name().zip(schema.type_name());
-                (first.is_some() || names.is_some_and(|it| it.0 != it.1))
-                    && (self.is_in_subject)(self.source, part, name)
-            }
-        };
-        if same.is_none() && is_other_type() {
-            let conversion = format!(", or name another type with --{}-message", part.name());
-            return Err(format!(
-                "it has no message type {}: register it for the target and run `ottla function update`{}",
-                own.message_type(payload).unwrap_or_default(),
-                if is_protobuf { &conversion } else { "" }
-            ));
-        }
-        Ok(same)
-    }
-
-    /// Whether the part is of the message type that the user has named, if any.
-    fn has_named_message(&self, source: &SourcePart<'_>, target: &str) -> Result<bool, CodecError> {
-        let Some(name) = self.named_message(source.part) else {
-            return Ok(true);
-        };
-        Ok(self.original(source)?.is_some_and(|(schema, payload)| {
-            let is_only_target = self.function.targets == [target];
-            schema
-                .message_name(&payload)
-                .map_or(!is_only_target, |it| schema.find_message(name) == Some(it))
-        }))
-    }
-
-    fn original(&self, source: &SourcePart<'_>) -> Result<Option<TypedPayload>, CodecError> {
+        source: &SourcePart<'_>,
+    ) -> Result<Option<TypedPayload>, CodecError> {
         let SourcePart { record, part, .. } = *source;
         let header = schema_header(record, part).and_then(|it| it.value.as_deref());
         let Some((name, payload)) = data_of(record, part).and_then(|it| SchemaName::of(it, header))
@@ -554,7 +480,7 @@ impl FunctionCodec<'_> {
         }
     }
 
-    fn named_message(&self, part: RecordPart) -> Option<&str> {
+    pub(super) fn named_message(&self, part: RecordPart) -> Option<&str> {
         match part {
             RecordPart::Key => self.function.key_message.as_deref(),
             RecordPart::Value => self.function.value_message.as_deref(),

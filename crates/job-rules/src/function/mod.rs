@@ -2,7 +2,7 @@
 //!
 //! - [`frames`] defines what a broker and a worker send to each other, in the encoding of [`fields`].
 //! - [`codec`] decodes records for the program, and turns its results into records. Push shares [`decoding`] with it.
-//!   [`events`] tells the encoder of a result which types its source has.
+//!   [`events`] tells the encoder of a result which types its source has, and [`messages`] chooses its Protobuf message type.
 //! - [`failures`] decides what happens to a record that fails.
 //! - [`batches`] collects the output of one transaction, and [`key_claims`] says when a redriven record is outdated.
 //! - [`state`] has the rules for the keys and results of a stateful function, and [`resume`] finds its true position.
@@ -15,5 +15,6 @@ pub mod failures;
 pub mod fields;
 pub mod frames;
 pub mod key_claims;
+mod messages;
 pub mod resume;
 pub mod state;

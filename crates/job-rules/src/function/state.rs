@@ -205,9 +205,9 @@ impl FunctionCodec<'_> {
             return Ok(None);
         }
         // A value that the program has not changed has a schema of the source.
-        let schemas = |target: &str, part, name| match (self.is_in_subject)(target, part, name) {
-            true => (self.schemas)(target, part, name),
-            false => (self.schemas)(self.source, part, name),
+        let schemas = |target: &str, part, name| {
+            let is_own = (self.is_in_subject)(target, part, name);
+            (self.schemas)(if is_own { target } else { self.source }, part, name)
         };
         let decoded = decode(
             &schemas,

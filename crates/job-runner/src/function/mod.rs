@@ -1,6 +1,6 @@
 //! Runs functions. A step fetches records, has the worker process them, and commits the results with the position.
 //!
-//! - `task` is the loop of one partition.
+//! - `task` is the loop of one partition, and `status` is what it reports.
 //! - `step` turns fetched records into the output of a transaction, and `commit` writes it.
 //! - `redrive_guard` keeps redriven records from bringing old values back.
 //! - `index_by_field` keeps a function from leaving outdated keys in an indexed topic, and `event_types` from turning one
@@ -20,6 +20,7 @@ mod state;
 mod state_cache;
 mod state_position;
 mod state_step;
+mod status;
 mod step;
 mod task;
 mod worker;

@@ -12,9 +12,7 @@ use ottla_client::consumer::{FetchOutcome, FetchedRecords};
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{ConsumerConfig, IfMissing, IsolationLevel};
 use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic};
-use ottla_job_rules::function::failures::{
-    DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak,
-};
+use ottla_job_rules::function::failures::FailureStreak;
 use ottla_job_rules::function::key_claims::GuardedTopics;
 use ottla_job_rules::output::codec_for_copies;
 use ottla_job_rules::placement::TargetPartitions;
@@ -27,7 +25,7 @@ use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobStatus, KeptPosition};
+use ottla_protocol::extensions::jobs::KeptPosition;
 use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -38,6 +36,7 @@ use super::state::{self, FunctionState};
 use super::state_cache::StateCache;
 use super::state_position::PositionFinder;
 use super::state_step::{StateStep, learn_from_target};
+use super::status::publish_status;
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
 use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
@@ -592,40 +591,6 @@ fn publish(
     (session, progress): (Option<&FunctionSession>, &Progress),
     error: Option<&JobError>,
 ) {
-    let obstacle = settings
-        .work
-        .as_ref()
-        .err()
-        .cloned()
-        .or(error.map(ToString::to_string));
-    let blocked = progress
-        .blocked
-        .as_ref()
-        .map(|it| &it.0)
-        .filter(|_| obstacle.is_none());
-    let reason = blocked.map(|BlockedRecord { offset, action, .. }| {
-        let remedy = if *action == FailureAction::WaitAfterStreak {
-            format!(", and the {DEAD_LETTERS_IN_A_ROW_MAX} records before it became dead letters: update the function, or continue with `ottla job resume`")
-        } else if job.is_redrive {
-            ": update the function, or give it a dead-letter topic that accepts the record".to_owned()
-        } else {
-            ": update the function, or drop the record with `ottla job skip`".to_owned()
-        };
-        format!("the record at offset {offset} of {} has failed{remedy}", job.name)
-    });
-    let status = JobStatus {
-        reason: obstacle.or(reason),
-        detail: blocked.map(|it| it.error.clone()),
-        rejected_offset: blocked.map(|it| it.offset),
-        kept_position: match error {
-            Some(JobError::DoubtfulState { kept_position, .. }) => Some((**kept_position).clone()),
-            _ => None,
-        },
-        principal: settings.principal.clone(),
-        ..JobStatus::default()
-    };
-    // It counts as paused only when its last transaction has ended.
-    let position = session.map(|it| (job.partition.clone(), it.next));
-    job.status
-        .publish_at(settings.is_paused && session.is_some(), status, position);
+    let blocked = progress.blocked.as_ref().map(|it| &it.0);
+    publish_status(job, settings, (session.map(|it| it.next), blocked), error);
 }

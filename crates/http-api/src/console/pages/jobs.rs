@@ -140,12 +140,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         dl.facts {
             (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
             (fact("Target", targets(&job)))
-            @if source.is_stateful() {
-                (fact("State", match state_retention_ms(&source.configs) {
-                    Some(ms) => format!("In the target, for {} after a key's last change", format_seconds(ms as f64 / 1000.0)),
-                    None => "In the target, until a key is deleted".to_owned(),
-                }))
-            }
+            @if source.is_stateful() { (state_fact(state_retention_ms(&source.configs))) }
             @if let Some(topic) = source.dead_letter_topic() {
                 (fact("Dead letters", link(&paths::dead_letters(&letter_groups[0]), topic)))
                 (fact("Open dead letters", letters.map_or(DASH.to_owned(), OpenLetters::text)))
@@ -204,6 +199,14 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         ..ConsolePage::new(ConsoleSection::Jobs, name, body)
     };
     Ok(page.respond(visit))
+}
+
+fn state_fact(retention_ms: Option<i64>) -> Markup {
+    let text = match retention_ms.map(|it| format_seconds(it as f64 / 1000.0)) {
+        Some(time) => format!("In the target, for {time} after a key's last change"),
+        None => "In the target, until a key is deleted".to_owned(),
+    };
+    fact("State", text)
 }
 
 fn notices(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
