@@ -147,7 +147,7 @@ fn steps() -> Vec<String> {
     ];
     steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
     steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
-    // Two steps of each kind, and two of ordinary runs with debug assertions, make 3,400 seeds.
+    // Two steps of each kind, and two of ordinary runs with debug assertions, make 4,000 seeds.
     let workloads = sim::workloads()
         .into_iter()
         .rev()
@@ -223,7 +223,7 @@ mod tests {
         assert_eq!(BTreeSet::from_iter(steps()).len(), steps().len());
         assert_eq!(
             steps().iter().filter(|it| it.starts_with("sim")).count() as u64 * SEEDS_PER_STEP,
-            3_800
+            4_000
         );
     }
 
