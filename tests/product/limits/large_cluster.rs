@@ -9,7 +9,7 @@ use ottla_protocol::messages::{InitProducerIdRequest, StrBytes};
 use ottla_protocol::{ErrorCode, NodeId};
 use ottla_tests::metrics_page::metric;
 use ottla_tests::wait::until;
-use ottla_tests::{BrokerKind, ClusterProcesses};
+use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses};
 
 use super::kafka::call;
 use crate::product::common::authorized_broker::AuthorizedBroker;
@@ -104,21 +104,37 @@ pub(super) fn two_thousand_changes_of_metadata_at_once_all_succeed() {
     // IncrementalAlterConfigs of version 0, which sets a config of the topic.
     let request =
         b"\0\x2c\0\0\0\0\0\x01\0\0\0\0\0\x01\x02\0\x01t\0\0\0\x01\0\x0cretention.ms\0\0\x07";
-    let connect = |_| {
-        let mut socket = TcpStream::connect(other.address()).unwrap();
-        // ApiVersions, so that the listener's backlog does not overflow.
-        send(&mut socket, b"\0\x12\0\0\0\0\0\x01\0\0");
-        receive(&mut socket);
-        socket
-    };
-    ottla_platform::process::raise_open_files();
-    let mut sockets = Vec::from_iter((0..2_048).map(connect));
+    let mut sockets = connections(other, 2_048);
     for (socket, value) in sockets.iter_mut().zip(1_000_000..) {
         send(socket, &[request, format!("{value}\0").as_bytes()].concat());
     }
     for socket in &mut sockets {
         assert_eq!(receive(socket)[12..14], [0, 0], "the error code");
     }
+}
+
+/// That is twice as many as a coordinator queues.
+pub(super) fn eight_thousand_offset_commits_at_once_are_all_answered() {
+    let (broker, site) = start(settings());
+    site.run("topic create t -p 1");
+    site.run("group reset-offsets g --topic t --to earliest --execute");
+    // OffsetCommit of version 2, of the offset 7 for the group g without a member.
+    let request = [
+        &b"\0\x08\0\x02\0\0\0\x01\0\0\0\x01g\xff\xff\xff\xff\0\0"[..],
+        &(-1_i64).to_be_bytes(),
+        b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0",
+        &7_i64.to_be_bytes(),
+        b"\0\0",
+    ]
+    .concat();
+    let mut sockets = connections(&broker, 8_192);
+    sockets.iter_mut().for_each(|it| send(it, &request));
+    let code = |it: Vec<u8>| i16::from_be_bytes(*it.last_chunk().unwrap());
+    let mut codes = BTreeSet::from_iter(sockets.iter_mut().map(receive).map(code));
+    // Clients try again after this error.
+    codes.remove(&ErrorCode::NotCoordinator.code());
+    assert_eq!(codes, [0].into());
+    site.run("group describe g").expect_text(" 7 ");
 }
 
 pub(super) fn a_quiet_partition_is_compacted_after_the_maximum_lag() {
@@ -147,6 +163,18 @@ pub(super) fn a_decommission_respects_the_replica_limit_and_moves_many_partition
     });
     // The command marks the broker as leaving, so the balancer moves partitions at the same time.
     site.run("cluster decommission 4 --yes");
+}
+
+fn connections(broker: &BrokerProcess, count: usize) -> Vec<TcpStream> {
+    ottla_platform::process::raise_open_files();
+    let connect = |_| {
+        let mut socket = TcpStream::connect(broker.address()).unwrap();
+        // ApiVersions, so that the listener's backlog does not overflow.
+        send(&mut socket, b"\0\x12\0\0\0\0\0\x01\0\0");
+        receive(&mut socket);
+        socket
+    };
+    (0..count).map(connect).collect()
 }
 
 fn send(socket: &mut TcpStream, request: &[u8]) {

@@ -16,6 +16,7 @@ use large_cluster::{
     a_decommission_respects_the_replica_limit_and_moves_many_partitions,
     a_quiet_partition_is_compacted_after_the_maximum_lag,
     clients_that_list_a_large_cluster_together_see_only_their_own_topics,
+    eight_thousand_offset_commits_at_once_are_all_answered,
     long_lists_of_partitions_count_toward_the_request_quota,
     transactions_work_at_the_limits_on_partitions_and_transactional_ids,
     two_thousand_changes_of_metadata_at_once_all_succeed,
@@ -80,6 +81,7 @@ pub(crate) fn suite() -> Suite {
         transactions_work_at_the_limits_on_partitions_and_transactional_ids,
         long_lists_of_partitions_count_toward_the_request_quota,
         two_thousand_changes_of_metadata_at_once_all_succeed,
+        eight_thousand_offset_commits_at_once_are_all_answered,
         a_quiet_partition_is_compacted_after_the_maximum_lag,
         a_decommission_respects_the_replica_limit_and_moves_many_partitions,
     );
