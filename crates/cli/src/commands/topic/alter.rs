@@ -22,8 +22,8 @@ use crate::topic_names::explained;
 /// Add partitions to topics, or change their replication factor
 ///
 /// After you add partitions, new records may go to a different partition than earlier records with the same key.
-/// `ottla topic grow` adds partitions and keeps the order of each key. For a compacted topic with records, the command asks
-/// for confirmation. To change a topic's configs, use `ottla config alter topic`.
+/// `ottla topic grow` adds partitions and keeps the order of each key. For a topic with records, the command asks
+/// for confirmation at a terminal, and always if the topic is compacted. To change a topic's configs, use `ottla config alter topic`.
 ///
 /// New replicas go to the racks and brokers that have the fewest, and the command fails if they do not fit. When
 /// replicas are removed, those that are not in sync go first, and the command asks for confirmation.

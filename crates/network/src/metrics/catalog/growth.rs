@@ -18,7 +18,7 @@ pub(super) const GROWTH: &[MetricDefinition] = &[
     ),
     counter(
         "ottla_growth_late_batches_total",
-        "Batches with moved keys that reached their old partition after the new one was released, up to a minute after the \
+        "Batches with moved keys that reached their old partition after the new one was released, up to 11 minutes after the \
          doubling. They may have been read out of order.",
     ),
 ];
