@@ -30,6 +30,8 @@ pub struct ExactOptions<'a> {
     pub is_source_text: Option<SourceTextCheck<'a>>,
     /// Whether the source has this number. It is asked only about a number that would be rounded.
     pub is_source_number: Option<&'a dyn Fn(f64) -> bool>,
+    /// If it is set, an Avro decimal with more digits than a program can compute must be a number for which it is true.
+    pub is_copied_number: Option<&'a dyn Fn(&str) -> bool>,
     pub events: Option<&'a dyn SourceEvents>,
 }
 
@@ -37,6 +39,11 @@ pub struct ExactOptions<'a> {
 pub trait SourceEvents {
     /// Whether the source has a record of this type in a union.
     fn has(&self, name: &str) -> bool;
+
+    /// The same for the state that a stateful function has seen with the source.
+    fn is_in_state(&self, _name: &str) -> bool {
+        false
+    }
 
     /// Whether these are two types of events in the topic of the source.
     fn are_distinct(&self, one: &str, other: &str) -> bool;
@@ -49,21 +56,38 @@ pub struct JsonNumbers(BTreeSet<u64>);
 impl JsonNumbers {
     /// The text does not have to be valid JSON.
     pub fn of(json: &[u8]) -> JsonNumbers {
-        let (mut numbers, mut token) = (BTreeSet::new(), String::new());
-        for byte in outside_strings(json).map(|it| it.1).chain(*b" ") {
-            if byte.is_ascii_digit() || b"+-.eE".contains(&byte) {
-                token.push(byte.into());
-            } else if !token.is_empty() {
-                numbers.extend(token.parse().map(f64::to_bits));
-                token.clear();
-            }
-        }
-        JsonNumbers(numbers)
+        let numbers = number_tokens(json).filter_map(|it| it.parse().ok());
+        JsonNumbers(numbers.map(f64::to_bits).collect())
+    }
+
+    /// Whether the text has a number with exactly these digits.
+    pub fn has_digits(json: &[u8], number: &str) -> bool {
+        let wanted = DecimalDigits::of(number);
+        number_tokens(json).any(|it| DecimalDigits::of(&it) == wanted)
     }
 
     pub fn contains(&self, number: f64) -> bool {
         self.0.contains(&number.to_bits())
     }
+}
+
+fn number_tokens(json: &[u8]) -> impl Iterator<Item = String> {
+    let mut token = String::new();
+    let bytes = outside_strings(json).map(|it| it.1).chain(*b" ");
+    bytes.filter_map(move |byte| {
+        if byte.is_ascii_digit() || b"+-.eE".contains(&byte) {
+            token.push(byte.into());
+            return None;
+        }
+        Some(std::mem::take(&mut token)).filter(|it| !it.is_empty())
+    })
+}
+
+/// Whether a double can be wrong in the last digit of a decimal with this scale and value.
+pub(crate) fn exceeds_double(number: &str, scale: usize) -> bool {
+    let DecimalDigits { digits, exponent } = DecimalDigits::of(number);
+    let count = exponent.saturating_add((digits.len() + scale) as i64);
+    !digits.is_empty() && count > f64::DIGITS.into()
 }
 
 /// Converts the text of a JSON number to `f32` or `f64`. `must_keep` says whether a number must not be rounded.

@@ -401,7 +401,14 @@ impl FunctionCodec<'_> {
                 }
             }
         };
+        let state_text = OnceCell::new();
+        let state_json = || &**state_text.get_or_init(|| self.typed_json(source.state));
+        let is_copied = |number: &str| {
+            JsonNumbers::has_digits(state_json().as_bytes(), number)
+                || JsonNumbers::has_digits(&source_json(), number)
+        };
         let events = RecordEvents {
+            state_json: &state_json,
             part,
             are_distinct: self.are_distinct_events,
             decode: &source_json,
@@ -419,6 +426,8 @@ impl FunctionCodec<'_> {
             source_message: typed.and_then(|it| it.1),
             is_source_text: Some(&is_source_text),
             is_source_number: Some(&|number| numbers().contains(number)),
+            // In a state, the errors of rounding would add up.
+            is_copied_number: self.function.is_stateful.then_some(&is_copied),
         };
         let payload = schema.encode_exact(&options, text_of(json, part)?, RESULTS_BYTES_MAX);
         if is_ambiguous.get() {

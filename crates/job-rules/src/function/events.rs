@@ -14,20 +14,27 @@ pub(super) struct RecordEvents<'a> {
     /// Decodes the part, which few results need.
     pub(super) decode: &'a dyn Fn() -> Bytes,
     pub(super) json: OnceCell<String>,
+    pub(super) state_json: &'a dyn Fn() -> &'a str,
 }
 
 impl SourceEvents for RecordEvents<'_> {
     fn has(&self, name: &str) -> bool {
         let decode = || String::from_utf8_lossy(&(self.decode)()).into_owned();
-        // Inside a string, the quotes would be escaped.
-        self.json
-            .get_or_init(decode)
-            .contains(&format!(r#"{{"{name}":{{"#))
+        has_record(self.json.get_or_init(decode), name)
+    }
+
+    fn is_in_state(&self, name: &str) -> bool {
+        has_record((self.state_json)(), name)
     }
 
     fn are_distinct(&self, one: &str, other: &str) -> bool {
         (self.are_distinct)(self.part, one, other)
     }
+}
+
+/// Inside a string, the quotes would be escaped.
+fn has_record(json: &str, name: &str) -> bool {
+    json.contains(&format!(r#"{{"{name}":{{"#))
 }
 
 /// Chooses the Protobuf message for an event of the type `own` that was not encoded in the language of the target. `is_other`

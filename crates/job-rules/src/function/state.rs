@@ -184,6 +184,12 @@ impl FunctionCodec<'_> {
         ))
     }
 
+    /// Returns an empty text unless there is a state with a schema.
+    pub(super) fn typed_json(&self, state: Option<&StoredState>) -> String {
+        let decoded = state.and_then(|it| self.decode_state(it).ok()?);
+        decoded.map(|it| it.json).unwrap_or_default()
+    }
+
     /// Returns `None` if the state has no schema.
     fn decode_state(&self, state: &StoredState) -> Result<Option<DecodedJson>, CodecError> {
         let header = state.schema_header.clone().map(|it| RecordHeader {

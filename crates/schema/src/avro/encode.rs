@@ -18,7 +18,7 @@ use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
 use super::unions::{Branches, is_record, only_member};
 use crate::conversion::{check_depth, check_size};
-use crate::exact::{ExactOptions, SourceEvents, float_of, without_exponent};
+use crate::exact::{ExactOptions, SourceEvents, exceeds_double, float_of, without_exponent};
 use crate::schema::JsonStyle;
 use crate::source_place::{SourcePlace, SourceTextCheck, TextKind, literal, text_as};
 
@@ -46,6 +46,7 @@ pub(super) fn encode(
         source,
         is_source_number: options.is_source_number,
         is_source_text: options.is_source_text,
+        is_copied_number: options.is_copied_number,
         events: options.events,
         ..AvroEncoder::new(types, style, bytes_max, steps)
     };
@@ -88,6 +89,7 @@ pub(super) struct AvroEncoder<'a> {
     pub(super) source: Option<SourcePlace<'a>>,
     is_source_number: Option<&'a dyn Fn(f64) -> bool>,
     is_source_text: Option<SourceTextCheck<'a>>,
+    is_copied_number: Option<&'a dyn Fn(&str) -> bool>,
     pub(super) events: Option<&'a dyn SourceEvents>,
     /// The next value was under the name of the type that it is to get.
     pub(super) is_type_named: bool,
@@ -113,6 +115,7 @@ impl<'a> AvroEncoder<'a> {
             source: None,
             is_source_number: None,
             is_source_text: None,
+            is_copied_number: None,
             events: None,
             is_type_named: false,
             keeps_all_numbers: false,
@@ -259,7 +262,23 @@ impl<'a> AvroEncoder<'a> {
         value: &AvroJson,
         size: Option<usize>,
     ) -> Result<Vec<u8>, String> {
+        let is_doubtful = |number: &str| {
+            self.is_copied_number.is_some_and(|is_copied| {
+                exceeds_double(number, decimal.scale) && !is_copied(number)
+            })
+        };
+        let is_doubtful = match value {
+            AvroJson::Huge(text) => is_doubtful(text),
+            AvroJson::Integer(number) => is_doubtful(&number.to_string()),
+            AvroJson::Double(number) => is_doubtful(&number.to_string()),
+            _ => false,
+        };
         match value {
+            _ if is_doubtful && self.is_exact() => Err(format!(
+                "jq computes with 15 digits, but this number needs more with a scale of {}: use a smaller scale, or a long \
+                 that counts the smallest unit",
+                decimal.scale
+            )),
             AvroJson::Huge(text) if self.is_exact() => {
                 let of_text = |text| decimal.bytes(&AvroJson::Huge(text), size);
                 of_text(without_exponent(text)).or_else(|why| match text.parse::<f64>() {

@@ -203,8 +203,11 @@ impl<'a> AvroEncoder<'a> {
                 |id: &&AvroTypeId| is_record(&types[**id]) && events.has(&types[**id].label());
             let mut present = ids.iter().filter(is_present);
             if let Some(first) = present.next() {
+                let is_other_in_state = |id: &AvroTypeId| {
+                    id != first && is_record(&types[*id]) && events.is_in_state(&types[*id].label())
+                };
                 return Some(SourceValue {
-                    is_uncertain: present.next().is_some(),
+                    is_uncertain: present.next().is_some() || ids.iter().any(is_other_in_state),
                     ..found(*first, value, ids)?
                 });
             }

@@ -124,6 +124,7 @@ pub(super) fn convert(
         Ok(&json)
     );
     let options = ExactOptions {
+        is_copied_number: None,
         message: source
             .message_name(payload)
             .filter(|_| target.schema_type() == source.schema_type()),
