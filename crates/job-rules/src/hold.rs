@@ -33,6 +33,31 @@ impl Room {
     }
 }
 
+/// How far a stateful function has come in time. Its states expire by this time, so that a record never loses a state by waiting.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct StateTime {
+    /// The function has applied all records that its source had at this time.
+    pub applied_ms: i64,
+    /// A later time, and the end of the source at that time.
+    awaited: Option<(i64, Offset)>,
+}
+
+impl StateTime {
+    /// The source ended no later than `end` at the time `now_ms`.
+    #[must_use]
+    pub fn after(self, position: Offset, (now_ms, end): (i64, Offset)) -> StateTime {
+        let (applied_ms, awaited) = match self.awaited {
+            _ if position >= end => (now_ms, None),
+            Some((then_ms, offset)) if position >= offset => (then_ms, Some((now_ms, end))),
+            awaited => (self.applied_ms, awaited.or(Some((now_ms, end)))),
+        };
+        StateTime {
+            applied_ms,
+            awaited,
+        }
+    }
+}
+
 /// Why a hold has given way.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum MissCause {
@@ -125,5 +150,16 @@ mod tests {
             let list = Vec::from_iter(all.iter().map(ToString::to_string)).join(",");
             prop_assert_eq!(MissedRecords::parse_list(&format!("{list},1:2,x")), all);
         }
+    }
+
+    #[test]
+    fn the_time_of_a_state_follows_a_function_that_is_always_behind_and_stops_with_it() {
+        let mut time = StateTime::default();
+        let looks = [(0, 5), (5, 9), (8, 20), (9, 30), (9, 40), (40, 40)];
+        let applied = (1..).zip(looks).map(|(now_ms, (position, end))| {
+            time = time.after(Offset(position), (now_ms, Offset(end)));
+            time.applied_ms
+        });
+        assert_eq!(Vec::from_iter(applied), [0, 1, 1, 2, 2, 6]);
     }
 }

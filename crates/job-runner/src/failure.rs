@@ -56,6 +56,11 @@ pub(crate) enum JobError {
         "the keys in {0} do not fit those that the function has seen in its source: run `ottla function rebuild`"
     )]
     OtherKeys(TopicPartition),
+    #[error(
+        "{0} has the results of an earlier program for the records before offset {1}, and a stateful function would count them \
+         twice: run that program until the function has passed the offset, or trim the topic and rebuild the stateful function"
+    )]
+    OtherResults(TopicPartition, Offset),
     #[error("topic {0} has been created again")]
     NewTarget(String),
     #[error(
@@ -82,6 +87,7 @@ impl JobError {
             | JobError::InvalidFilter(_)
             | JobError::NoTarget(_)
             | JobError::OtherKeys(_)
+            | JobError::OtherResults(..)
             | JobError::DoubtfulState { .. }
             | JobError::UnknownPosition(_) => true,
             JobError::Io(_)

@@ -29,6 +29,8 @@ pub(crate) fn add(suite: &mut Suite) {
         bytes_in_a_state_are_not_mistaken_for_a_string_of_the_record,
         a_key_keeps_its_state_when_its_schema_gets_another_id,
         states_that_do_not_fit_into_the_cache_are_looked_up,
+        a_union_or_a_decimal_that_could_be_wrong_fails_its_record,
+        a_function_waits_if_its_backlog_is_trimmed,
         a_state_expires_only_with_the_retention_of_its_function,
         a_stateful_function_is_tested_and_applied_from_a_file,
         a_stateful_function_needs_permissions_on_its_target,
@@ -223,6 +225,8 @@ fn a_record_that_would_spoil_a_state_waits_until_it_is_skipped() {
         broker.expect_job("f", text);
         site.run("job skip f --yes");
     }
+    broker.expect_values("sums", &["1", "2", "3", "4", "5"]);
+    site.run("function rebuild f --yes");
     // A producer with another partitioner would give the key a second state.
     site.run(&format!(
         "produce in --key ann --value 1 --partition {}",
@@ -379,6 +383,8 @@ fn states_that_do_not_fit_into_the_cache_are_looked_up() {
 fn a_state_expires_only_with_the_retention_of_its_function() {
     let (broker, site) = start(&[]);
     site.create_stateful(SUM, "--retention 1h");
+    site.run("topic create copy");
+    site.run("function create copy --topic sums --to copy --jq .");
     // Retention counts from the writing of a result, and not from the time of its record.
     site.tool("produce in --input records")
         .stdin(r#"{"key":"ann","value":"1","timestamp":1000}"#)
@@ -391,7 +397,17 @@ fn a_state_expires_only_with_the_retention_of_its_function() {
         "--retention",
     );
     site.expect_error("function update f --retention 1s", "--accept-loss");
+    site.tool("config alter group ottla.job.f --set ottla.function.state.retention.ms=1000")
+        .run()
+        .expect_error_text("delete older states");
+    site.expect_error("function update f --retention 0 --accept-loss", "at least");
+    site.run("job pause f");
+    site.write("in", "ann:2");
     site.run("function update f --retention 1s --accept-loss");
+    // The state outlasts its retention, because a record is waiting for it.
+    std::thread::sleep(std::time::Duration::from_secs(3));
+    site.run("job resume f");
+    broker.expect_values("copy", &["1", "3"]);
     site.expect_state("ann", "");
     site.run("function update f --no-retention");
     assert!(
@@ -512,4 +528,51 @@ fn other_jobs_feed_a_stateful_function_and_read_its_states() {
     site.write("in", "ann:1");
     site.expect_state("ann", "16");
     site.run("get earlier ann").expect_lines(&["15"]);
+}
+
+fn a_function_waits_if_its_backlog_is_trimmed() {
+    let (broker, site) = start(&[]);
+    site.create_stateful(SUM, "");
+    site.write("in", "ann:1");
+    site.expect_state("ann", "1");
+    site.run("job pause f");
+    site.write("in", "ann:10 ann:100");
+    site.run("topic trim in --before 2 --yes");
+    site.run("job resume f");
+    broker.expect_job("f", "lacks the results from offset 1");
+    site.run("function keep-state f --yes");
+    broker.expect_values("sums", &["1", "101"]);
+}
+
+fn a_union_or_a_decimal_that_could_be_wrong_fails_its_record() {
+    let (broker, site) = start(&[]);
+    let branch =
+        |name| json!({"type": "record", "name": name, "fields": [{"name": "id", "type": "int"}]});
+    let decimal = json!({"type": "bytes", "logicalType": "decimal", "precision": 30, "scale": 2});
+    let fields = json!([{"name": "pay", "type": [branch("Card"), branch("Cash")]}, {"name": "sum", "type": decimal}]);
+    let schema = json!({"type": "record", "name": "Event", "fields": fields}).to_string();
+    for subject in ["in-value", "sums-value"] {
+        RegistryClient::of(&broker.0).register(subject, &json!({"schema": schema}));
+    }
+    let url = format!("--registry http://{}", http_address(&broker.0).unwrap());
+    let produce = |kind: &str, sum: &str| {
+        let value = format!(r#"{{"pay":{{"{kind}":{{"id":1}}}},"sum":{sum}}}"#);
+        site.run(&format!("produce in --key k --value {value} -e {url}"));
+    };
+    produce("Card", "0.1");
+    produce("Cash", "0.2");
+    let sum = ".value.sum += (.previous.sum // 0)";
+    site.create_stateful(
+        &format!("{sum} | .value.pay = (.previous // .value).pay[]"),
+        "",
+    );
+    broker.expect_job("f", "the type of the value is not known");
+    let named = format!("{sum} | .value.pay = (.previous // .value).pay");
+    broker.function("update f", &named).succeed();
+    site.wait_for(
+        &format!("get sums k {url}"),
+        r#"{"Card":{"id":1}},"sum":0.3"#,
+    );
+    produce("Card", "1234567890123456.78");
+    broker.expect_job("f", "jq computes with 15 digits");
 }

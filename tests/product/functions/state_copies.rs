@@ -4,7 +4,7 @@ use ottla_client::OffsetSpec;
 use ottla_tests::{Suite, standalone_cases};
 
 use super::state::SUM;
-use crate::product::common::link_site::{settings, start};
+use crate::product::common::link_site::{Site, settings, start};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::tiered_topic::{DirectoryStore, eventually};
 use crate::product::tiering::backups::on_demand;
@@ -16,6 +16,8 @@ pub(crate) fn add(suite: &mut Suite) {
         a_state_in_a_backup_file_continues_and_leaves_out_aborted_records,
         a_state_that_is_ahead_of_its_source_after_a_failover_is_kept_or_rebuilt,
         a_state_is_rebuilt_from_the_object_store,
+        a_function_in_front_repeats_no_result_after_a_restore,
+        a_function_in_front_repeats_no_result_after_a_failover,
     );
 }
 
@@ -173,4 +175,61 @@ fn a_state_is_rebuilt_from_the_object_store() {
     });
     site.run("function rebuild f --yes");
     site.run("get sums ann").expect_lines(&["800"]);
+}
+
+/// The function `front` gives all records of `raw` the key `all`, and `f` sums them.
+fn create_chain(site: &Site) {
+    site.run("topic create raw in -p 3");
+    site.run(r#"function create front --topic raw --to in --from earliest --jq .key="all""#);
+    site.create_stateful(SUM, "");
+}
+
+fn a_function_in_front_repeats_no_result_after_a_restore() {
+    let store = DirectoryStore::new();
+    let (_broker, site) = start(on_demand(&store).with("ottla.remote.delete.delay.ms", "3600000"));
+    create_chain(&site);
+    site.write("raw", "ann:1 bob:1 cy:1");
+    site.expect_state("all", "3");
+    site.run("job pause front");
+    site.write("raw", &["ann:10 bob:10 cy:10 di:10"; 100].join(" "));
+    site.run("store backup");
+    site.run("job resume front");
+    site.write("raw", "ann:10000 ann:10000");
+    site.expect_state("all", "24003");
+
+    // The position goes back by 402 records. The last two are lost, and a new one gets the offset of the first.
+    site.run("topic delete raw --yes");
+    site.run("restore --topic raw");
+    site.write("raw", "ann:100000");
+    site.run("job resume front");
+    site.expect_state("all", "124003");
+
+    // The results of another program are neither repeated nor taken for its own.
+    site.run("job pause front");
+    site.run("group reset-offsets ottla.job.front --topic raw --to earliest --execute");
+    site.run(r#"function update front --jq .key="all"|.value*=2"#);
+    site.run("job resume front");
+    site.wait_for("job describe front", "results of an earlier program");
+    site.run("topic trim in --before latest --yes");
+    site.wait_for("get sums all", "332009");
+    site.run("function rebuild f --yes --accept-loss");
+    site.expect_state("all", "208006");
+}
+
+fn a_function_in_front_repeats_no_result_after_a_failover() {
+    let ((mut primary, east), (_standby, west)) = (start(settings()), start(settings()));
+    create_chain(&east);
+    east.write("raw", "ann:1 bob:1 cy:1");
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    west.expect_state("all", "3");
+    east.write("raw", &["ann:10 bob:10 cy:10 di:10"; 100].join(" "));
+    // Positions are copied less often than records.
+    west.expect_state("all", "4003");
+    primary.kill();
+    west.run("link failover dr --yes --accept-differences");
+    west.run("job resume front");
+    west.run("job resume f");
+    west.write("raw", "ann:10000 bob:10000 cy:10000 di:10000");
+    west.expect_state("all", "44003");
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_job_rules::hold::{MISSED_LISTED_MAX, MissedRecords};
+use ottla_job_rules::hold::{MISSED_LISTED_MAX, MissedRecords, StateTime};
 use ottla_metadata::config::forwarding_targets;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage};
 use ottla_protocol::extensions::job_definition::{dead_letter_topic, job_source, redrive_topic};
@@ -54,6 +54,8 @@ pub struct HoldBoard {
     positions: Mutex<BTreeMap<HoldKey, (Arc<Configs>, HoldPositions)>>,
     /// By group and kind, and then by partition that this broker leads, the bytes that are held.
     pub bytes: Mutex<BTreeMap<(String, HoldKind), BTreeMap<i32, u64>>>,
+    /// For the partitions of states that have a retention. One without an entry keeps all records.
+    pub state_times: Mutex<BTreeMap<(TopicId, i32), StateTime>>,
 }
 
 impl HoldKind {
@@ -176,7 +178,8 @@ impl BrokerContext {
 
     fn with_holds(&self, replicas: Vec<OpenReplica>) -> Vec<OpenReplica> {
         let mut by_topic = BTreeMap::<TopicId, Vec<(HoldPositions, Hold)>>::new();
-        let mut holds = Hold::all_in(&self.metadata_cache.current());
+        let image = self.metadata_cache.current();
+        let mut holds = Hold::all_in(&image);
         holds.retain(|it| it.kind != HoldKind::Delayed);
         for hold in holds {
             let positions = self.statuses.jobs.holds.positions(&hold);
@@ -185,6 +188,7 @@ impl BrokerContext {
                 .or_default()
                 .push((positions, hold));
         }
+        let state_times = self.statuses.jobs.holds.state_times.lock().clone();
         for log in replicas.iter().map(|it| it.partition.log()) {
             let (topic_id, number) = (TopicId(log.identity().topic_id), log.identity().partition);
             let holds = by_topic.get(&topic_id).into_iter().flatten();
@@ -192,6 +196,10 @@ impl BrokerContext {
                 .filter(|(_, hold)| !hold.has_given_way(number))
                 .map(|(positions, _)| positions.get(&number).copied().unwrap_or(Offset::ZERO));
             log.set_hold(from.min().unwrap_or(Offset::MAX));
+            let topic = image.topic_by_id(topic_id);
+            let owner = topic.and_then(|it| image.state_owner(&it.name));
+            let time = state_times.get(&(topic_id, number));
+            log.hold_retention_at(owner.map_or(i64::MAX, |_| time.map_or(0, |it| it.applied_ms)));
         }
         replicas
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ottla_protocol::CleanupPolicy;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::function_state::FUNCTION_STATE_RETENTION;
 use ottla_protocol::extensions::job_definition::is_job_secret;
 
 use super::{Admin, AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource};
@@ -240,6 +241,16 @@ impl Admin<'_> {
         effects: &[ConfigEffect],
         now_ms: i64,
     ) -> Option<String> {
+        let limit = |ms: &Option<String>| ms.as_ref()?.trim().parse::<u64>().ok();
+        let shortens_state = |it: &ConfigEffect| {
+            it.name == FUNCTION_STATE_RETENTION
+                && limit(&it.new).is_some_and(|new| limit(&it.old).is_none_or(|old| new < old))
+        };
+        if effects.iter().any(shortens_state) {
+            return Some(
+                "the new values let the brokers delete older states of the function".to_owned(),
+            );
+        }
         let topics = match self.topics_losing_records(resource, effects, now_ms).await {
             Ok(topics) if topics.is_empty() => return None,
             Ok(topics) => topics.join(", "),

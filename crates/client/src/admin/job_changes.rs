@@ -19,6 +19,8 @@ use crate::text::quantities::counted;
 /// Longer than a transaction of a job can stay open.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// So many fit into the value of a config.
+const SKIPS_KEPT_MAX: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
 pub enum JobChangeError {
@@ -203,12 +205,17 @@ impl Admin<'_> {
                 .wait_for_job(job.job, "continued", |_, it| it.status.missed != missed)
                 .await;
         };
-        self.alter_configs(
-            &group,
-            &change(SKIP, ConfigOperation::Set(list_of(records))),
-            false,
-        )
-        .await?;
+        // A stateful function remembers its newest skips for a rebuild.
+        let is_stateful = job.job.is_stateful();
+        let configs = self.describe_configs(&group, false).await?;
+        let earlier = configs.iter().filter(|it| is_stateful && it.name == SKIP);
+        let earlier = earlier.flat_map(|it| it.value.as_deref().unwrap_or_default().rsplit(','));
+        let earlier = earlier.filter(|it| !it.is_empty());
+        let mut items = Vec::from_iter(earlier.take(SKIPS_KEPT_MAX).map(str::to_owned));
+        items.reverse();
+        items.push(list_of(records));
+        let set = change(SKIP, ConfigOperation::Set(items.join(",")));
+        self.alter_configs(&group, &set, false).await?;
         let has_passed = |number, it: &JobPartition| {
             it.status
                 .rejected_offset
@@ -218,8 +225,10 @@ impl Admin<'_> {
             .wait_for_job(job.job, "skipped the record", has_passed)
             .await?;
         // The skip must not apply again, for example after the job's offsets have been reset.
-        self.alter_configs(&group, &change(SKIP, ConfigOperation::Unset), false)
-            .await?;
+        if !is_stateful {
+            self.alter_configs(&group, &change(SKIP, ConfigOperation::Unset), false)
+                .await?;
+        }
         Ok(job)
     }
 

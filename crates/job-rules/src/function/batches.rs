@@ -1,5 +1,6 @@
 //! The output of one transaction of a function, in batches that its topics accept.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
 use super::key_claims::{GuardedTopics, KeyClaims};
+use super::repeats::ResultWriter;
 use crate::placement::TargetPartitions;
 use crate::redriven::note_timestamp;
 
@@ -22,6 +24,10 @@ pub struct OutputTopic {
     pub name: String,
     pub partitions: TargetPartitions,
     pub batch_bytes_max: usize,
+    /// It is set if a function without state writes the topic, and its records reach a stateful function.
+    pub writer: Option<ResultWriter>,
+    /// By partition, the offset of the source below which it already has the results.
+    pub written_below: BTreeMap<usize, Offset>,
 }
 
 /// Where the results of one partition go.
@@ -93,7 +99,11 @@ impl FunctionOutput {
         original: &Record,
         (target, result): (usize, &Record),
     ) {
-        self.add(routes, Some(target), original, result);
+        let mut result = Cow::Borrowed(result);
+        if let Some(writer) = &routes.targets[target].writer {
+            writer.stamp(original, result.to_mut());
+        }
+        self.add(routes, Some(target), original, &result);
     }
 
     /// # Panics
@@ -137,6 +147,10 @@ impl FunctionOutput {
     ) {
         let (topic, bytes) = (routes.topic(target), record_bytes(record));
         let partition = routes.partition_in(topic, record.key.as_ref(), original);
+        let written_below = topic.written_below.get(&partition);
+        if written_below.is_some_and(|it| original.offset < *it) {
+            return;
+        }
         if let Some((topics, target)) = routes.guarded.as_ref().zip(target) {
             self.claims
                 .add(topics, original, (target, partition), record);
@@ -200,6 +214,8 @@ mod tests {
                 base: (count == 60).then_some(60),
             },
             batch_bytes_max: 1000,
+            writer: None,
+            written_below: BTreeMap::new(),
         };
         FunctionRoutes {
             group: "ottla.job.f".to_owned(),

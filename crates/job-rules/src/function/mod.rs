@@ -16,5 +16,6 @@ pub mod fields;
 pub mod frames;
 pub mod key_claims;
 mod messages;
+pub mod repeats;
 pub mod resume;
 pub mod state;

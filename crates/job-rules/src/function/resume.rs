@@ -6,13 +6,14 @@
 //! source still has the record from which that result has come.
 
 use std::cmp::Ordering;
+use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Record, RecordHeader};
 
 /// Its value is `OFFSET:FINGERPRINT`, where the fingerprint is a CRC-32C of the timestamp, key and value, in hexadecimal.
-const HEADER: &str = "ottla-source";
+pub(super) const HEADER: &str = "ottla-source";
 
 /// The record of the source from which a result has come.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -90,15 +91,21 @@ impl SourceStamp {
         result.headers.retain(|it| it.key != HEADER);
         result.headers.push(RecordHeader {
             key: HEADER.into(),
-            value: Some(format!("{}:{:08x}", self.offset.0, self.fingerprint).into()),
+            value: Some(self.to_string().into()),
         });
     }
 
     pub fn in_result(result: &Record) -> Option<SourceStamp> {
+        SourceStamp::parse(SourceStamp::text_in(result)?)
+    }
+
+    pub(super) fn text_in(result: &Record) -> Option<&str> {
         let header = result.headers.iter().rfind(|it| it.key == HEADER)?;
-        let (offset, fingerprint) = str::from_utf8(header.value.as_ref()?)
-            .ok()?
-            .split_once(':')?;
+        str::from_utf8(header.value.as_ref()?).ok()
+    }
+
+    pub(super) fn parse(text: &str) -> Option<SourceStamp> {
+        let (offset, fingerprint) = text.split_once(':')?;
         Some(SourceStamp {
             offset: Offset(
                 offset
@@ -114,6 +121,12 @@ impl SourceStamp {
     /// the committed position, since retention and compaction keep the others.
     pub fn is_in_source(self, found: Option<&Record>, position: Offset) -> bool {
         found.map_or(self.offset < position, |it| SourceStamp::of(it) == self)
+    }
+}
+
+impl fmt::Display for SourceStamp {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}:{:08x}", self.offset.0, self.fingerprint)
     }
 }
 

@@ -1,42 +1,28 @@
 //! Reads the ends of a stateful function's topics, to find [where it continues](ottla_job_rules::function::resume).
 
 use std::ops::{Range, RangeInclusive};
-use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::consumer::{ConsumerError, FetchOutcome};
-use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, TopicPartition};
+use ottla_client::TopicPartition;
 use ottla_job_rules::function::resume::{
     Resumption, SourceStamp, StateConflict, StateMark, TargetEnd, check_source,
 };
 use ottla_job_rules::position::Position;
 use ottla_metadata::image::Configs;
 use ottla_platform::planted::PlantedBug;
-use ottla_platform::work::blocking;
 use ottla_protocol::extensions::function_state::state_retention_ms;
-use ottla_protocol::records::Record;
 use ottla_protocol::{Offset, TopicId};
 
+use super::reading::{RecordReader, SEARCH_OFFSETS};
 use super::state::look_up;
 use crate::failure::JobError;
 use crate::instance::Instance;
 
-const FETCH_BYTES: i32 = 256 << 10;
-/// The search for the newest result begins with this many offsets, and each further range is this many times as long.
-const SEARCH_OFFSETS: i64 = 8;
-
 pub(super) struct PositionFinder<'a> {
-    job: &'a Instance,
-    principal: &'a JobPrincipal,
+    reader: RecordReader<'a>,
     pub(super) target: TopicPartition,
     pub(super) target_id: TopicId,
     pub(super) end: TargetEnd,
-}
-
-#[derive(Clone, Copy, Eq, PartialEq)]
-enum Wanted {
-    First,
-    Last,
 }
 
 impl<'a> PositionFinder<'a> {
@@ -62,8 +48,7 @@ impl<'a> PositionFinder<'a> {
             has_retention: state_retention_ms(configs).is_some(),
         };
         let mut finder = PositionFinder {
-            job,
-            principal,
+            reader: RecordReader { job, principal },
             target,
             target_id,
             end,
@@ -71,18 +56,17 @@ impl<'a> PositionFinder<'a> {
         let (Range { start, mut end }, mut length) = (finder.end.offsets.clone(), SEARCH_OFFSETS);
         while finder.end.newest.is_none() && start < end {
             let from = end.saturating_add(-length).max(start);
-            finder.end.newest = finder
-                .record(&finder.target, from..end, Wanted::Last)
-                .await?;
+            finder.end.newest = finder.reader.last(&finder.target, from..end).await?;
             (end, length) = (from, length.saturating_mul(SEARCH_OFFSETS));
         }
         Ok(finder)
     }
 
-    /// Returns the true position. A conflict comes with the offsets at which the function could continue with its state.
+    /// Returns the true position. `is_new` says that none is committed. A conflict comes with the offsets at which the function could continue with its state.
     pub(super) async fn resume(
         &self,
         position: &Position,
+        is_new: bool,
     ) -> Result<Result<StateMark, (StateConflict, RangeInclusive<Offset>)>, JobError> {
         let seen = position.seen();
         if PlantedBug::StateFollowsGroupOffset.is_active() {
@@ -94,20 +78,24 @@ impl<'a> PositionFinder<'a> {
             }
             Ok(Resumption::Empty(next)) => Ok(self.end.mark(next)),
             Ok(Resumption::After { stamp, next }) => {
-                let found = self.source_record(stamp.offset).await?;
-                let is_compacted = self.job.partition.log().is_cleaned();
+                let found = self.reader.source_record(stamp.offset).await?;
+                let is_compacted = self.reader.job.partition.log().is_cleaned();
                 let whole_from = if is_compacted {
                     Offset::MAX
                 } else {
-                    self.job.partition.watermarks().log_start_offset
+                    self.reader.job.partition.watermarks().log_start_offset
                 };
                 check_source((stamp, next), found.as_ref(), seen, whole_from)
                     .map(|()| self.end.mark(next))
             }
             Err(conflict) => Err(conflict),
         };
+        let log_start = self.reader.job.partition.watermarks().log_start_offset;
         Ok(match found {
-            Ok(mark) => Ok(mark),
+            Ok(mark) if mark.next >= log_start => Ok(mark),
+            // A new function has missed nothing that was deleted before it began.
+            Ok(mark) if is_new && mark.last == Offset::NONE => Ok(self.end.mark(log_start)),
+            Ok(mark) => Err((StateConflict::SourceLacks(mark.next), log_start..=log_start)),
             Err(conflict) => Err((conflict, self.first_unapplied(position).await?)),
         })
     }
@@ -121,13 +109,11 @@ impl<'a> PositionFinder<'a> {
             (self.end.offsets.clone(), None, None);
         while start < end {
             let middle = start.saturating_add((end - start) / 2);
-            let result = self
-                .record(&self.target, middle..end, Wanted::First)
-                .await?;
+            let result = self.reader.first(&self.target, middle..end).await?;
             let result = result.and_then(|it| Some((it.offset, SourceStamp::in_result(&it)?)));
             if let Some((offset, stamp)) = result
                 && stamp.is_in_source(
-                    self.source_record(stamp.offset).await?.as_ref(),
+                    self.reader.source_record(stamp.offset).await?.as_ref(),
                     position.seen(),
                 )
             {
@@ -139,73 +125,8 @@ impl<'a> PositionFinder<'a> {
         let offsets = self
             .end
             .first_unapplied((position.seen(), position.state), common, lost);
-        let marks = self.job.partition.watermarks();
+        let marks = self.reader.job.partition.watermarks();
         let first = marks.log_start_offset.max(*offsets.start());
         Ok(first..=marks.last_stable_offset.min(*offsets.end()).max(first))
-    }
-
-    async fn source_record(&self, offset: Offset) -> Result<Option<Record>, JobError> {
-        let marks = self.job.partition.watermarks();
-        let offsets =
-            offset.max(marks.log_start_offset)..offset.next().min(marks.last_stable_offset);
-        self.record(&self.job.name, offsets, Wanted::First).await
-    }
-
-    /// Reads committed records. The offsets must be stable, so a broker that returns nothing is an error.
-    async fn record(
-        &self,
-        partition: &TopicPartition,
-        mut offsets: Range<Offset>,
-        wanted: Wanted,
-    ) -> Result<Option<Record>, JobError> {
-        let config = ConsumerConfig {
-            isolation: IsolationLevel::ReadCommitted,
-            partition_bytes_max: FETCH_BYTES,
-            max_wait: Duration::from_secs(1),
-            ..ConsumerConfig::default()
-        };
-        let (runner, mut found) = (&self.job.runner, None);
-        while !offsets.is_empty() && (found.is_none() || wanted == Wanted::Last) {
-            let fetching = async |client: &Client| {
-                client.topic(&partition.topic, IfMissing::Fail).await?;
-                let leader = client.view().leader(&partition.topic, partition.partition);
-                let mut fetched = client
-                    .fetch_once(leader, &config, vec![(partition.clone(), offsets.start)])
-                    .await;
-                match fetched.pop().map(|it| it.outcome) {
-                    Some(FetchOutcome::Records(records)) if records.next_offset > offsets.start => {
-                        Ok(records)
-                    }
-                    Some(FetchOutcome::Failed(error)) => {
-                        Err(JobError::unreadable(partition, &error))
-                    }
-                    _ => Err(JobError::NoRecords(partition.clone(), offsets.start)),
-                }
-            };
-            let fetched = Box::pin(runner.clients.with(self.principal, fetching)).await?;
-            let (records, end) = (
-                fetched.records_with(&runner.broker.fetches.readers),
-                offsets.end,
-            );
-            let choose = move || {
-                let records = records.map(|read| match read {
-                    Err(ConsumerError::Oversized { record, .. }) => Ok(record.head),
-                    read => read.map_err(|it| it.to_string()),
-                });
-                let mut records =
-                    records.take_while(|it| it.as_ref().ok().is_none_or(|it| it.offset < end));
-                if wanted == Wanted::First {
-                    records.next()
-                } else {
-                    records.last()
-                }
-                .transpose()
-            };
-            let chosen = blocking(choose)
-                .await?
-                .map_err(|why| JobError::unreadable(partition, &why))?;
-            (found, offsets.start) = (chosen.or(found), fetched.next_offset);
-        }
-        Ok(found)
     }
 }

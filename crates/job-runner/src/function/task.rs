@@ -4,26 +4,22 @@
 //! is repeated, and the records that have caused the rejection then fail.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::consumer::{FetchOutcome, FetchedRecords};
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{ConsumerConfig, IfMissing, IsolationLevel};
-use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic};
+use ottla_job_rules::function::batches::FunctionOutput;
 use ottla_job_rules::function::failures::FailureStreak;
-use ottla_job_rules::function::key_claims::GuardedTopics;
 use ottla_job_rules::output::codec_for_copies;
-use ottla_job_rules::placement::TargetPartitions;
 use ottla_job_rules::position::Position;
-use ottla_metadata::image::{Configs, MetadataImage};
+use ottla_metadata::image::Configs;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::function_state::state_retention_ms;
-use ottla_protocol::extensions::job_definition::{
-    FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
-};
+use ottla_protocol::extensions::job_definition::{FunctionDefinition, JobDefinition};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::KeptPosition;
 use ottla_replication::PartitionWaiter;
@@ -31,7 +27,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::commit::{CommitError, commit};
 use super::index_by_field::key_objection;
-use super::redrive_guard::guarded_topics;
+use super::plan::{Downstream, plan};
+use super::repeats::EarlierResults;
 use super::state::{self, FunctionState};
 use super::state_cache::StateCache;
 use super::state_position::PositionFinder;
@@ -43,7 +40,7 @@ use crate::defined::{DefinedSettings, job_input, with_schemas};
 use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
 use crate::service::POLL_INTERVAL;
-use crate::settings::{check_transactions, skipped_offsets};
+use crate::settings::check_transactions;
 use crate::status::{Failing, RETRY_DELAY_MIN};
 
 /// A record that blocks its partition is tried again this often, if a schema or the config of a topic is the cause.
@@ -51,15 +48,16 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Each step is a transaction, which costs the brokers more than moving a megabyte. A fetch of this size usually fits in a step.
 const FETCH_BYTES: i32 = 2 << 20;
 
-struct FunctionSession {
+pub(super) struct FunctionSession {
     producer: TransactionalProducer,
     is_paused: bool,
-    next: Offset,
+    pub(super) next: Offset,
     /// It is `None` if the function has never committed a position.
     saved: Option<Offset>,
     saved_at: Instant,
-    opened_ms: i64,
+    pub(super) opened_ms: i64,
     ancestors: AncestorWait,
+    pub(super) earlier: EarlierResults,
     /// The committed position with which the session has begun.
     opened_at: Position,
     /// A stateful function has it from its first step on.
@@ -68,28 +66,27 @@ struct FunctionSession {
 
 /// What outlasts a session.
 #[derive(Default)]
-struct Progress {
+pub(super) struct Progress {
     /// Any change of them gives a failed record another attempt.
     configs: Arc<Configs>,
-    rejections: BTreeMap<Offset, Rejection>,
+    pub(super) rejections: BTreeMap<Offset, Rejection>,
     /// Steps have one record each up to this offset.
-    single_below: Offset,
-    streak: FailureStreak,
+    pub(super) single_below: Offset,
+    pub(super) streak: FailureStreak,
     has_started: bool,
     /// The deleted records below this offset are reported. A session that fails before its commit finds them again.
     reported_below: Offset,
-    /// With the metadata that it was derived from.
-    guarded: Option<(Weak<MetadataImage>, Option<GuardedTopics>)>,
+    pub(super) downstream: Option<Downstream>,
     /// With the time of the next attempt, if there is to be one.
     blocked: Option<(BlockedRecord, Option<Instant>)>,
     /// Only [`PlantedBug::CacheSurvivesAbort`] sets it.
     stale_cache: Option<StateCache>,
 }
 
-struct FunctionWork<'a> {
+pub(super) struct FunctionWork<'a> {
     principal: &'a JobPrincipal,
-    function: &'a FunctionDefinition,
-    configs: &'a Configs,
+    pub(super) function: &'a FunctionDefinition,
+    pub(super) configs: &'a Configs,
 }
 
 pub(crate) async fn run(job: Instance) {
@@ -146,25 +143,6 @@ fn settings_of(job: &Instance) -> Option<DefinedSettings> {
 }
 
 impl Progress {
-    /// It looks at all jobs, so the result is kept until the metadata changes.
-    fn guarded_topics(
-        &mut self,
-        job: &Instance,
-        image: &Arc<MetadataImage>,
-        source: &str,
-        function: &FunctionDefinition,
-    ) -> Option<GuardedTopics> {
-        let current = Arc::downgrade(image);
-        self.guarded.take_if(|it| !it.0.ptr_eq(&current));
-        let derive = || {
-            (
-                current,
-                guarded_topics(job, image, source, &function.targets),
-            )
-        };
-        self.guarded.get_or_insert_with(derive).1.clone()
-    }
-
     fn follow(&mut self, settings: &DefinedSettings) {
         if !Arc::ptr_eq(&self.configs, &settings.configs) {
             let blocked = self.blocked.take().map(|it| (it.0, Some(Instant::now())));
@@ -215,6 +193,7 @@ async fn advance(
                 saved_at: Instant::now(),
                 opened_ms: job.runner.broker.clock.now_ms(),
                 ancestors: AncestorWait::default(),
+                earlier: EarlierResults::new(job, next),
                 opened_at: position,
                 state: None,
             }
@@ -264,7 +243,7 @@ async fn open_state<'a>(
         None => work.read_target(job).await?,
     };
     let mut mark = finder
-        .resume(&session.opened_at)
+        .resume(&session.opened_at, session.saved.is_none())
         .await?
         .map_err(|(conflict, offsets)| {
             let mut position = Position::starting_at(*offsets.start());
@@ -280,9 +259,7 @@ async fn open_state<'a>(
     if let Some(newest) = finder.end.newest {
         learn_from_target((job, work.principal), &plan, newest).await?;
     }
-    // A new function has missed nothing that was deleted before it began.
     if session.saved.is_none() && mark.last == Offset::NONE {
-        mark.next = mark.next.max(job.partition.watermarks().log_start_offset);
         session.next = mark.next;
     }
     if session.opened_at.state != Some(mark) || session.next != mark.next {
@@ -327,7 +304,14 @@ async fn step(
             (state.mark.start, session.saved) = (Offset::MAX, Some(Offset::NONE));
         }
     }
+    if Box::pin(session.earlier.search(job)).await? {
+        return Ok(true);
+    }
     let watermarks = job.partition.watermarks();
+    // The next session asks for a decision.
+    if session.state.is_some() && session.next < watermarks.log_start_offset {
+        return Err(JobError::NoRecords(job.name.clone(), session.next).into());
+    }
     skip_deleted(job, session, progress, watermarks.log_start_offset);
     progress.blocked.take_if(|it| it.0.offset < session.next);
     let is_blocked = progress.blocked.as_ref().is_some_and(|(record, retry_at)| {
@@ -356,6 +340,9 @@ async fn step(
         Some(mut step) => (step.next, std::mem::take(&mut step.output), Some(step)),
         None => (session.next, FunctionOutput::default(), None),
     };
+    if !session.earlier.admit(&plan.routes, &output) {
+        return Ok(true);
+    }
     if must_save
         || !output.batches.is_empty()
         || step.as_ref().is_some_and(|it| !it.skipped.is_empty())
@@ -398,69 +385,6 @@ fn skip_deleted(
         );
     }
     session.next = session.next.max(log_start);
-}
-
-fn plan(
-    job: &Instance,
-    work: &FunctionWork<'_>,
-    session: &FunctionSession,
-    progress: &mut Progress,
-) -> Result<StepPlan, JobError> {
-    let broker = &job.runner.broker;
-    let (image, defaults) = (
-        broker.metadata_cache.current(),
-        broker.dynamic_config.topic_defaults(),
-    );
-    let source = job_source(work.configs).unwrap_or_default();
-    let topic = |name: &str| {
-        let topic = image
-            .topic(name)
-            .ok_or_else(|| JobError::NoTarget(name.to_owned()))?;
-        let config = defaults.configs.resolve(&topic.configs);
-        let batch_bytes_max =
-            usize::try_from(config.max_message_bytes.min(config.segment_bytes)).unwrap_or(0);
-        Ok::<_, JobError>(OutputTopic {
-            name: name.to_owned(),
-            partitions: TargetPartitions {
-                count: topic.partitions.len(),
-                base: image.placement_base(&job.group, source, name),
-            },
-            batch_bytes_max,
-        })
-    };
-    let routes = FunctionRoutes {
-        group: job.group.clone(),
-        source: source.to_owned(),
-        input: job.name.topic.to_string(),
-        input_id: job.topic_id.to_string(),
-        opened_ms: session.opened_ms,
-        partition: job.name.partition as usize,
-        targets: work
-            .function
-            .targets
-            .iter()
-            .map(|it| topic(it))
-            .collect::<Result<_, _>>()?,
-        dead: dead_letter_topic(work.configs).map(topic).transpose()?,
-        // A stateful function has no dead letters, and applies the records in the order of its source.
-        guarded: (!work.function.is_stateful)
-            .then(|| progress.guarded_topics(job, &image, source, work.function))
-            .flatten(),
-        is_stateful: work.function.is_stateful,
-    };
-    Ok(StepPlan {
-        function: work.function.clone(),
-        image: Arc::clone(&image),
-        routes,
-        skipped: skipped_offsets(
-            (!job.is_redrive).then_some(work.configs),
-            job.name.partition,
-        ),
-        rejections: progress.rejections.clone(),
-        is_single: session.next < progress.single_below,
-        streak: progress.streak,
-        now_ms: broker.clock.now_ms(),
-    })
 }
 
 /// Records are in memory only during a turn of the worker or of a transaction, which limits their total size.

@@ -18,7 +18,7 @@ use ottla_storage::HeldSize;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::held_log::{HeldLog, HoldTimes, Holder};
-use super::positions;
+use super::{positions, state_times};
 use crate::service::JobRunner;
 
 const SHORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -60,6 +60,7 @@ pub(crate) async fn run(runner: Arc<JobRunner>) {
                     Duration::ZERO
                 };
             watched = Box::pin(round(&runner, &short, watched)).await;
+            Box::pin(state_times::refresh(&runner)).await;
         }
     }
 }

@@ -22,7 +22,7 @@ impl MetadataImage {
     }
 
     /// The group ID and the configs of each stateful function.
-    pub(crate) fn stateful_functions(&self) -> impl Iterator<Item = (&str, &Configs)> {
+    pub fn stateful_functions(&self) -> impl Iterator<Item = (&str, &Configs)> {
         let groups = self.state_owners.values();
         groups.filter_map(|it| Some((it.as_str(), self.group_configs(it)?)))
     }

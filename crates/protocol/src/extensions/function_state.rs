@@ -147,6 +147,10 @@ pub(super) fn check_state(configs: &Configs) -> Result<(), String> {
         Err(format!(
             "a stateful function cannot have {name}, because {why}"
         ))
+    } else if state_retention_ms(configs).is_some_and(|it| it < 1000) {
+        Err(format!(
+            "{FUNCTION_STATE_RETENTION} must be at least 1000, or -1 to keep states until they are deleted"
+        ))
     } else if target.contains(',') {
         Err("a stateful function has exactly one target, which holds its state".to_owned())
     } else {

@@ -51,6 +51,11 @@ impl Log {
         self.shared.inner.lock().held_from = from;
     }
 
+    /// Retention removes only the records that had expired at this time. [`i64::MAX`] ends the hold.
+    pub fn hold_retention_at(&self, time_ms: i64) {
+        self.shared.inner.lock().held_at_ms = time_ms;
+    }
+
     /// The overdue records from an offset on. Blocks.
     ///
     /// # Errors

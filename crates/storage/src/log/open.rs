@@ -201,6 +201,7 @@ impl LogInner {
             writes,
             delivered: None,
             held_from: Offset::MAX,
+            held_at_ms: i64::MAX,
             key_heads: None,
             saved_end,
             closed: false,

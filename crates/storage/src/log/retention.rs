@@ -36,8 +36,11 @@ impl Log {
         now_ms: i64,
         high_watermark: Offset,
     ) -> io::Result<Option<Offset>> {
-        let held_from = self.shared.inner.lock().held_from;
-        self.expired_below(now_ms, high_watermark.min(held_from))
+        let (held_from, held_at_ms) = {
+            let inner = self.shared.inner.lock();
+            (inner.held_from, inner.held_at_ms)
+        };
+        self.expired_below(now_ms.min(held_at_ms), high_watermark.min(held_from))
     }
 
     /// Whether retention, or the purge that follows it, may have work or a warning for this log. Blocks.

@@ -85,6 +85,8 @@ pub(crate) struct LogInner {
     /// Of a waiting topic, with whether the log cleaner has yet to look at it.
     pub(super) delivered: Option<Box<(DeliveredRecords, bool)>>,
     pub(super) held_from: Offset,
+    /// Retention takes the time to be no later than this.
+    pub(super) held_at_ms: i64,
     /// Only on a leader that has looked up keys.
     pub(crate) key_heads: Option<Box<KeyHeads>>,
     /// The fingerprint of the end in `clean.end`, from the opening of the log until its files change.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, NewTopic};
+use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job};
 use ottla_client::{Client, ClientError, IsolationLevel, TopicPartition};
 use ottla_job_rules::function::resume::StateMark;
 use ottla_job_rules::position::Position;
@@ -13,13 +13,14 @@ use ottla_protocol::extensions::function_state::{
     KEY_RULE, REBUILDING, state_retention_ms, target_configs,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, KeptPosition, MISSED, PAUSED, SKIP};
+use ottla_protocol::extensions::jobs::{JobState, KeptPosition, MISSED, PAUSED};
 use ottla_protocol::{CleanupPolicy, ErrorCode, Offset};
 use tokio::time::{Instant, sleep};
 
 use super::placement::key_rule;
 use crate::commands::job::JobArgs;
 use crate::commands::job::change::parse_record;
+use crate::commands::job::definition::create_like;
 use crate::confirm::ConfirmOrDryRunArgs;
 use crate::countdown::Countdown;
 use crate::escape::escaped;
@@ -27,7 +28,6 @@ use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::quantities::counted;
 use crate::scan::{self, OffsetRanges};
-use crate::topic_names::explained;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the leaders may take to learn of a rebuild, and how long a job may wait without progress.
@@ -36,7 +36,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Empty the target of a stateful function, and compute all states again from its source
 ///
 /// Lookups and consumers of the target see the states grow again. They get no tombstone for a key that no longer has a state.
-/// Records that were skipped fail again, and must be skipped again. If the command is interrupted, run it again.
+/// Records that were skipped are skipped again if they still fail. If the command is interrupted, run it again.
 #[derive(Args, Debug)]
 pub(crate) struct RebuildArgs {
     #[command(flatten)]
@@ -67,6 +67,10 @@ pub(crate) struct KeepStateArgs {
     #[arg(value_name = "PARTITION:OFFSET", value_parser = parse_record)]
     offsets: Vec<(i32, Offset)>,
 
+    /// Keep the state although another job writes the source, so that records which the source has lost will come again
+    #[arg(long)]
+    accept_repeats: bool,
+
     #[command(flatten)]
     confirm: ConfirmOrDryRunArgs,
 }
@@ -77,29 +81,9 @@ pub(super) async fn create_target(
     (source, target): (&str, &str),
     retention_ms: Option<i64>,
 ) -> Result<bool, CommandError> {
-    let admin = client.admin();
-    let partitions = match admin.describe_topic(source).await {
-        Ok(topic) => topic.partitions.clone(),
-        Err(error) => return Err(explained(client, source, error).await.into()),
-    };
-    if admin.describe_topic(target).await.is_ok() {
-        return Ok(false);
-    }
     let configs = target_configs(retention_ms).into_iter();
-    let topic = NewTopic {
-        name: target.to_owned(),
-        partitions: partitions.len().try_into().ok(),
-        replication_factor: partitions
-            .iter()
-            .filter_map(|it| it.replicas.len().try_into().ok())
-            .min(),
-        assignments: Vec::new(),
-        configs: configs
-            .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-            .collect(),
-    };
-    admin.create_topics(&[topic], false).await?.remove(0)?;
-    Ok(true)
+    let configs = configs.filter_map(|(name, value)| Some((name.to_owned(), value?)));
+    create_like(client, (source, target), configs).await
 }
 
 pub(super) async fn require_empty(client: &Client, target: &str) -> Result<(), CommandError> {
@@ -221,7 +205,7 @@ impl RebuildArgs {
         {
             empty(&client, target).await?;
         }
-        let removals = [REBUILDING, SKIP, MISSED, PAUSED].map(|it| AlterConfigOp::new(it, None));
+        let removals = [REBUILDING, MISSED, PAUSED].map(|it| AlterConfigOp::new(it, None));
         let changes = [
             &removals[..],
             &[AlterConfigOp::new(KEY_RULE, key_rule.as_deref())],
@@ -385,6 +369,18 @@ impl KeepStateArgs {
         if positions.is_empty() {
             return Err(CommandError::Failed(format!(
                 "function {0} is not waiting for a decision about its state: see `ottla job describe {0}`, and resume it if it is paused",
+                job.name
+            )));
+        }
+        let jobs = admin.jobs().await?.into_iter();
+        let writers = jobs.filter(|it| it.written_topics().any(|it| *it == *job.topic));
+        let writers = Vec::from_iter(writers.map(|it| it.name));
+        if !writers.is_empty() && !self.accept_repeats {
+            return Err(CommandError::Failed(format!(
+                "these jobs write topic {}, and will write the records again that it has lost, which would then count twice: {}. \
+                 Run `ottla function rebuild {}`, or keep the state anyway with --accept-repeats",
+                job.topic,
+                some_of(&writers),
                 job.name
             )));
         }

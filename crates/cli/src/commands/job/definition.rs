@@ -237,17 +237,13 @@ async fn prepare(
     Ok(checked?)
 }
 
-/// Returns whether the topic is new. It accepts the records of the source, and has as many partitions and replicas.
+/// Returns whether the topic is new. It accepts the records of the source.
 async fn create_dead_letter_topic(
     client: &Client,
     name: &str,
     source: &str,
 ) -> Result<bool, CommandError> {
     let admin = client.admin();
-    if admin.describe_topic(name).await.is_ok() {
-        return Ok(false);
-    }
-    let partitions = &admin.describe_topic(source).await?.partitions;
     // Without permission to read the limit, the topic gets the default.
     let configs = admin
         .describe_configs(&ConfigResource::Topic(source.to_owned()), false)
@@ -263,6 +259,25 @@ async fn create_dead_letter_topic(
             it.saturating_add(HEADER_BYTES).to_string(),
         )
     });
+    let accepts = "errors.deadletterqueue.group.enable".to_owned();
+    let configs = [(accepts, "true".to_owned())].into_iter().chain(limit);
+    create_like(client, (source, name), configs).await
+}
+
+/// Returns whether the topic is new. It has as many partitions and replicas as the source.
+pub(crate) async fn create_like(
+    client: &Client,
+    (source, name): (&str, &str),
+    configs: impl Iterator<Item = (String, String)>,
+) -> Result<bool, CommandError> {
+    let admin = client.admin();
+    if admin.describe_topic(name).await.is_ok() {
+        return Ok(false);
+    }
+    let partitions = match admin.describe_topic(source).await {
+        Ok(topic) => topic.partitions.clone(),
+        Err(error) => return Err(explained(client, source, error).await.into()),
+    };
     let topic = NewTopic {
         name: name.to_owned(),
         partitions: partitions.len().try_into().ok(),
@@ -271,13 +286,7 @@ async fn create_dead_letter_topic(
             .filter_map(|it| it.replicas.len().try_into().ok())
             .min(),
         assignments: Vec::new(),
-        configs: [(
-            "errors.deadletterqueue.group.enable".to_owned(),
-            "true".to_owned(),
-        )]
-        .into_iter()
-        .chain(limit)
-        .collect(),
+        configs: configs.collect(),
     };
     match admin.create_topics(&[topic], false).await?.remove(0) {
         Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(false),
