@@ -140,6 +140,7 @@ fn last_verdicts(recorded: &str) -> BTreeMap<&str, bool> {
 /// The steps that are most likely to find something come first.
 fn steps() -> Vec<String> {
     let mut steps = vec![
+        "prove advisories".to_owned(),
         "prove shipped".to_owned(),
         format!("prove everything --minutes=20 --seed={FIRST_SEED}"),
         format!("prove everything --confined --minutes=20 --seed={FIRST_SEED}"),

@@ -16,6 +16,7 @@ use crate::docker::{BuildProfile, build_static, build_with_fail_points};
 use crate::releases::{self, LATEST_RELEASE};
 use crate::shell::{self, CommandResult};
 use crate::sim::new_seed;
+use crate::verify::cargo_deny;
 
 /// Selects the suites. With `--workspace`, they reuse the build of `cargo test`.
 const SUITES: [&str; 3] = ["--workspace", "--test", "suites"];
@@ -60,6 +61,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
         LongTest::Shipped { filter } => shipped(filter.as_deref()),
         LongTest::Kubernetes => kubernetes(),
         LongTest::Differential => differential(),
+        LongTest::Advisories => advisories(),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
         LongTest::Churn { minutes, seed } => churn(*minutes, seed.unwrap_or_else(new_seed)),
@@ -261,6 +263,13 @@ fn differential() -> CommandResult {
             let mut command = cases_of_suites(&[&format!("{suite}::")])?;
             shell::run(&mut command)
         })
+}
+
+fn advisories() -> CommandResult {
+    shell::run(cargo_deny()?.args(["fetch", "db"])).map_err(|error| {
+        format!("the dependencies were not checked, because the database of advisories cannot be reached: {error}")
+    })?;
+    shell::run(cargo_deny()?.args(["check", "advisories"]))
 }
 
 fn cases_of_suites(arguments: &[&str]) -> CommandResult<Command> {

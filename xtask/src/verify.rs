@@ -74,10 +74,16 @@ fn lint(features: &str) -> CommandResult {
 /// Checks only licences, bans and sources: security advisories need a download and do not depend on
 /// the commit.
 fn deny() -> CommandResult {
+    shell::run(cargo_deny()?.args(["check", "licenses", "bans", "sources"]))
+}
+
+pub(crate) fn cargo_deny() -> CommandResult<std::process::Command> {
     if shell::find_program("cargo-deny").is_none() {
         return Err(
-            "cargo-deny is missing: cargo install --locked cargo-deny (or --skip-deny)".into(),
+            "cargo-deny is missing: run `cargo install --locked cargo-deny`, or give `verify` the option --skip-deny".into(),
         );
     }
-    shell::run(shell::cargo().args(["deny", "check", "licenses", "bans", "sources"]))
+    let mut command = shell::cargo();
+    command.arg("deny");
+    Ok(command)
 }

@@ -135,6 +135,8 @@ pub(super) enum LongTest {
     },
     /// Send the same requests to Ottla and to Apache Kafka, run Kafka's tools against both, and compare the results
     Differential,
+    /// Check the dependencies for security advisories in the RustSec database, with cargo-deny
+    Advisories,
     /// Fill a topic with Kafka's producer-perf-test and count it back with the Java consumer
     BulkJava(BulkArgs),
     /// Fill a topic with Ottla's client and seeded payloads; a Java consumer must compute the same
