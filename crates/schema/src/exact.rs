@@ -24,6 +24,8 @@ pub struct ExactOptions<'a> {
     /// The schema of the source. It decides what a value in an Avro union means if the value does not name its type, and
     /// whether a string is text or base64.
     pub source: Option<&'a Schema>,
+    /// The JSON is the source itself. As in Avro's schema resolution, its fields can have an alias or no place in the schema.
+    pub resolves_fields: bool,
     /// The Protobuf message type of the source.
     pub source_message: Option<&'a str>,
     /// Only strings that the source has are converted between text and base64.

@@ -9,6 +9,7 @@ mod jq_functions;
 mod push;
 mod state;
 mod state_copies;
+mod state_schemas;
 
 use ottla_tests::Suite;
 
@@ -23,5 +24,6 @@ pub(crate) fn suite() -> Suite {
     push::add(&mut suite);
     state::add(&mut suite);
     state_copies::add(&mut suite);
+    state_schemas::add(&mut suite);
     suite
 }

@@ -16,6 +16,7 @@ pub(crate) fn add(suite: &mut Suite) {
         a_state_in_a_backup_file_continues_and_leaves_out_aborted_records,
         a_state_that_is_ahead_of_its_source_after_a_failover_is_kept_or_rebuilt,
         a_state_is_rebuilt_from_the_object_store,
+        a_function_whose_topics_were_replaced_loses_no_state_and_blocks_no_restore,
         a_function_in_front_repeats_no_result_after_a_restore,
         a_function_in_front_repeats_no_result_after_a_failover,
     );
@@ -232,4 +233,32 @@ fn a_function_in_front_repeats_no_result_after_a_failover() {
     west.run("job resume f");
     west.write("raw", "ann:10000 bob:10000 cy:10000 di:10000");
     west.expect_state("all", "44003");
+}
+
+fn a_function_whose_topics_were_replaced_loses_no_state_and_blocks_no_restore() {
+    let ((_old, old), (_new, new)) = (start(settings()), start(settings()));
+    old.run("topic create in other");
+    old.create_stateful(SUM, "");
+    old.run("function create g --topic other --to gone --stateful --jq .");
+    old.write("in", "ann:1");
+    old.expect_state("ann", "1");
+    old.run("topic delete in gone --yes");
+    old.run("topic create in");
+    old.write("in", "ann:5");
+    old.expect_error("function rebuild f --yes", "--accept-loss");
+    old.run("topic delete in --yes");
+    old.run("topic create in -p 2");
+    old.expect_error(
+        "function rebuild f --yes --accept-loss",
+        "number of partitions",
+    );
+
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("all.backup");
+    old.tool("backup").arg(&file).succeed();
+    new.tool("restore").arg(&file).succeed();
+    new.expect_state("ann", "1");
+    new.run("job resume f");
+    new.wait_for("job describe f", "cannot hold the state");
+    new.run("function rebuild g --yes");
 }

@@ -54,8 +54,9 @@ pub struct HoldBoard {
     positions: Mutex<BTreeMap<HoldKey, (Arc<Configs>, HoldPositions)>>,
     /// By group and kind, and then by partition that this broker leads, the bytes that are held.
     pub bytes: Mutex<BTreeMap<(String, HoldKind), BTreeMap<i32, u64>>>,
-    /// For the partitions of states that have a retention. One without an entry keeps all records.
-    pub state_times: Mutex<BTreeMap<(TopicId, i32), StateTime>>,
+    /// By group and partition, for the functions whose states expire and for those that feed them. A state without an entry keeps
+    /// all records.
+    pub state_times: Mutex<BTreeMap<String, BTreeMap<i32, StateTime>>>,
 }
 
 impl HoldKind {
@@ -198,7 +199,7 @@ impl BrokerContext {
             log.set_hold(from.min().unwrap_or(Offset::MAX));
             let topic = image.topic_by_id(topic_id);
             let owner = topic.and_then(|it| image.state_owner(&it.name));
-            let time = state_times.get(&(topic_id, number));
+            let time = owner.and_then(|it| state_times.get(it)?.get(&number));
             log.hold_retention_at(owner.map_or(i64::MAX, |_| time.map_or(0, |it| it.applied_ms)));
         }
         replicas

@@ -415,6 +415,7 @@ impl FunctionCodec<'_> {
             json: OnceCell::new(),
         };
         let options = ExactOptions {
+            resolves_fields: false,
             events: Some(&events),
             message: self
                 .message_in((name, &schema), source, original.as_ref())

@@ -53,6 +53,11 @@ pub fn previous_format(function: &FunctionDefinition) -> Option<PartFormat> {
     })
 }
 
+/// librdkafka puts a record with an empty key into any partition.
+pub fn has_key(record: &Record) -> bool {
+    record.key.as_ref().is_some_and(|it| !it.is_empty())
+}
+
 /// A key for a message.
 pub fn shown_key(key: &[u8]) -> String {
     let text = String::from_iter(
@@ -109,10 +114,9 @@ impl FunctionCodec<'_> {
         rule: &mut KeyRule,
         (partition, partitions): (usize, usize),
     ) -> Result<Bytes, String> {
-        let mut key = record
-            .key
-            .clone()
-            .ok_or("a stateful function needs records with a key")?;
+        let mut key = record.key.clone().filter(|_| has_key(record)).ok_or(
+            "a stateful function needs records with a key that is not empty: leave out the others with `select(.key | length > 0)`",
+        )?;
         let mut learned = *rule;
         if let Some((name @ SchemaName::Id(id), payload)) = SchemaName::read(&key)
             && schema_header(record, RecordPart::Key).is_none()
@@ -237,6 +241,7 @@ impl FunctionCodec<'_> {
             }
             let options = ExactOptions {
                 source: Some(&stored.schema),
+                resolves_fields: true,
                 ..ExactOptions::default()
             };
             let payload = schema

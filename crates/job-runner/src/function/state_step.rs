@@ -14,7 +14,9 @@ use ottla_job_rules::function::codec::{CodecError, FunctionCodec};
 use ottla_job_rules::function::frames::{
     FunctionResult, RecordOutcome, ResultPart, record_bytes, shortened,
 };
-use ottla_job_rules::function::state::{PreviousState, StoredState, previous_format, shown_key};
+use ottla_job_rules::function::state::{
+    PreviousState, StoredState, has_key, previous_format, shown_key,
+};
 use ottla_platform::seed::HashMap;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::function_state::{KEY_RULE, KeyRule};
@@ -215,13 +217,17 @@ impl<'a> StateStep<'a> {
         end: usize,
     ) -> Result<Result<Vec<PreviousState>, String>, JobError> {
         let step = Arc::clone(&self.step);
-        if let Err(reason) = &step.records[first].slot {
+        if let Err(reason) = &step.records[first].slot
+            && has_key(step.original(first))
+        {
             return Ok(Err(reason.clone()));
         }
         let is_carried = previous_format(&step.plan.function) == Some(PartFormat::Json);
         let wanted = step.records[first..end].iter().map_while(|record| {
             match record.earlier.filter(|it| *it >= first) {
                 Some(earlier) => is_carried.then(|| (Some(earlier - first), None)),
+                // The program gets a chance to leave it out.
+                None if !has_key(step.input.original(record.at)) => Some((None, None)),
                 None => Some((None, self.states[*record.slot.as_ref().ok()?].clone())),
             }
         });
@@ -298,6 +304,9 @@ impl KeyedStep {
             reason: reason.clone(),
             may_pass: false,
         };
+        if outcome.as_ref().is_ok_and(Vec::is_empty) {
+            return Ok(None);
+        }
         let key = &self.keys[*self.records[index].slot.as_ref().map_err(failure)?];
         let result = codec.state_result(
             self.original(index),

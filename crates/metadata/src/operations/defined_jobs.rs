@@ -9,12 +9,12 @@ use ottla_protocol::extensions::job_definition::{
     job_source, job_targets, redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED};
 
 use super::forwarding::ForwardingPlan;
 use super::function_state::objection_to_writer;
 use super::{ConfigAlteration, MetadataError};
-use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL};
+use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, is_true};
 use crate::image::{Configs, MetadataImage};
 use crate::registry::{DEFAULT_CONTEXT, SubjectName};
 use crate::topic_name::is_internal;
@@ -135,12 +135,17 @@ fn check_targets(
             .into_iter()
             .flat_map(|_| job_targets(current)),
     );
+    // A restore creates a paused function, whose target may have been deleted before the backup.
+    let is_restored_function = job_source(current).is_none()
+        && is_true(next.get(PAUSED))
+        && JobKind::of_group(next) == Some(JobKind::Function);
     for target in job_targets(next).filter(|it| !before.contains(it)) {
         if let Some(text) = objection_to_writer(image, target) {
             return Err(invalid(text));
         }
         let why = match image.topic(target) {
             _ if is_internal(target) || target == MODULES_TOPIC => "it is an internal topic",
+            None if is_restored_function => continue,
             None => "that topic does not exist: create it first",
             // If it is a mirror, the job stands by until the promotion.
             Some(_) => continue,

@@ -134,6 +134,9 @@ fn check_new(
     } else if writer.is_some() || planned_targets.iter().any(|it| it == target) {
         let name = writer.as_ref().map_or("of the same request", |it| &it.group[ID_PREFIX.len()..]);
         Err(format!("topic {target} cannot hold the state, because the job {name} writes to it: choose another target"))
+    } else if is_true(function.get(PAUSED)) {
+        // A restore brings back a function that was waiting, too.
+        Ok(())
     } else {
         check_state_topics(image, function)
     }

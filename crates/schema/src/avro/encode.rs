@@ -15,7 +15,7 @@ use super::json::{AvroJson, AvroMembers};
 use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::name::shortened;
 use super::place::AvroPlace;
-use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
+use super::types::{AvroField, AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
 use super::unions::{Branches, is_record, only_member};
 use crate::conversion::{check_depth, check_size};
 use crate::exact::{ExactOptions, SourceEvents, exceeds_double, float_of, without_exponent};
@@ -47,6 +47,7 @@ pub(super) fn encode(
         is_source_number: options.is_source_number,
         is_source_text: options.is_source_text,
         is_copied_number: options.is_copied_number,
+        resolves_fields: options.resolves_fields,
         events: options.events,
         ..AvroEncoder::new(types, style, bytes_max, steps)
     };
@@ -90,6 +91,7 @@ pub(super) struct AvroEncoder<'a> {
     is_source_number: Option<&'a dyn Fn(f64) -> bool>,
     is_source_text: Option<SourceTextCheck<'a>>,
     is_copied_number: Option<&'a dyn Fn(&str) -> bool>,
+    resolves_fields: bool,
     pub(super) events: Option<&'a dyn SourceEvents>,
     /// The next value was under the name of the type that it is to get.
     pub(super) is_type_named: bool,
@@ -116,6 +118,7 @@ impl<'a> AvroEncoder<'a> {
             is_source_number: None,
             is_source_text: None,
             is_copied_number: None,
+            resolves_fields: false,
             events: None,
             is_type_named: false,
             keeps_all_numbers: false,
@@ -453,6 +456,13 @@ impl<'a> AvroEncoder<'a> {
             match record.position(key) {
                 Some(position) => values[position] = Some(value),
                 None if self.is_in_default => {}
+                None if self.resolves_fields => {
+                    self.spend(record.fields.len())?;
+                    let has_alias = |it: &AvroField| it.aliases.iter().any(|it| **it == **key);
+                    if let Some(position) = record.fields.iter().position(has_alias) {
+                        values[position].get_or_insert(value);
+                    }
+                }
                 None => return Err(format!("the record has no field '{}'", shortened(key))),
             }
         }

@@ -125,6 +125,7 @@ pub(super) fn convert(
     );
     let options = ExactOptions {
         is_copied_number: None,
+        resolves_fields: false,
         message: source
             .message_name(payload)
             .filter(|_| target.schema_type() == source.schema_type()),

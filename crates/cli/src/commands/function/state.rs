@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job};
 use ottla_client::{Client, ClientError, IsolationLevel, TopicPartition};
-use ottla_job_rules::function::resume::StateMark;
+use ottla_job_rules::function::resume::{SourceStamp, StateMark};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::extensions::function_state::{
@@ -14,6 +14,7 @@ use ottla_protocol::extensions::function_state::{
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{JobState, KeptPosition, MISSED, PAUSED};
+use ottla_protocol::records::Record;
 use ottla_protocol::{CleanupPolicy, ErrorCode, Offset};
 use tokio::time::{Instant, sleep};
 
@@ -36,7 +37,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Empty the target of a stateful function, and compute all states again from its source
 ///
 /// Lookups and consumers of the target see the states grow again. They get no tombstone for a key that no longer has a state.
-/// Records that were skipped are skipped again if they still fail. If the command is interrupted, run it again.
+/// Records that were skipped are skipped again if they still fail. A paused function is resumed. If the command is interrupted, run it again.
 #[derive(Args, Debug)]
 pub(crate) struct RebuildArgs {
     #[command(flatten)]
@@ -149,6 +150,9 @@ impl RebuildArgs {
             job.target(),
         );
         let source = self.source_ranges(&client, &job).await?;
+        if admin.describe_topic(target).await.is_ok() {
+            self.check_target(&client, &job, &source).await?;
+        }
         let readers = admin
             .jobs()
             .await?
@@ -217,6 +221,48 @@ impl RebuildArgs {
         Ok(())
     }
 
+    /// Fails if the source has been created again, so that the target does not fit it or has the only correct state.
+    async fn check_target(
+        &self,
+        client: &Client,
+        job: &Job,
+        source: &OffsetRanges,
+    ) -> Result<(), CommandError> {
+        let (target, topic) = (job.target(), &job.topic);
+        let ranges = ranges_of(client, target).await?;
+        if ranges.len() != source.len() {
+            return Err(CommandError::Failed(format!(
+                "topic {target} has another number of partitions than {topic}: delete {target}, and run the command again"
+            )));
+        } else if self.accept_loss {
+            return Ok(());
+        }
+        let oldest = first_records(client, ranges).await?;
+        let stamps = BTreeMap::from_iter(oldest.iter().filter_map(|(number, it)| {
+            Some((
+                TopicPartition::new(topic.clone(), *number),
+                SourceStamp::in_result(it)?,
+            ))
+        }));
+        let places = stamps.iter().map(|(partition, it)| {
+            (
+                partition.clone(),
+                it.offset..it.offset.next().min(source[partition].end),
+            )
+        });
+        let found = first_records(client, places.collect()).await?;
+        let mut stamps = stamps.iter();
+        match stamps
+            .find(|(it, stamp)| found.get(&it.partition).map(SourceStamp::of) != Some(**stamp))
+        {
+            Some((partition, _)) => Err(CommandError::Failed(format!(
+                "{partition} does not have the record of the oldest result in topic {target}, which may have the only correct \
+                 state: to replace it with the state of the remaining records, use --accept-loss"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Fails if the target may be the only correct state.
     async fn source_ranges(
         &self,
@@ -251,6 +297,37 @@ impl RebuildArgs {
             job.target()
         )))
     }
+}
+
+/// By partition, the first record of a range.
+async fn first_records(
+    client: &Client,
+    mut ranges: OffsetRanges,
+) -> Result<BTreeMap<i32, Record>, CommandError> {
+    let mut found = BTreeMap::new();
+    ranges.retain(|_, it| !it.is_empty());
+    // Compaction leaves gaps, so the part that is read doubles until it has a record.
+    let mut length = 1;
+    while !ranges.is_empty() {
+        let parts = ranges.iter_mut().map(|(partition, it)| {
+            let part = it.start..it.start.saturating_add(length).min(it.end);
+            it.start = part.end;
+            (partition.clone(), part)
+        });
+        let parts = OffsetRanges::from_iter(parts);
+        let mut countdown = Countdown::start("comparing", parts.values().map(scan::span).sum());
+        scan::scan(client, parts, &mut countdown, |batch| {
+            if let Some(record) = batch.records().next() {
+                let record = record.map_err(CommandError::failed)?;
+                found.entry(batch.partition.partition).or_insert(record);
+            }
+            Ok(())
+        })
+        .await?;
+        ranges.retain(|partition, it| !it.is_empty() && !found.contains_key(&partition.partition));
+        length = length.saturating_mul(2);
+    }
+    Ok(found)
 }
 
 /// A leader refuses until it knows of the rebuild.

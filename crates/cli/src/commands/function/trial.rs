@@ -306,10 +306,12 @@ impl FunctionTrial {
         let input = [codec.input(&record).map_err(|it| it.to_string())?];
         let key = function
             .is_stateful
-            .then(|| codec.state_key(&record, &mut KeyRule::default(), (0, 1)))
-            .transpose()?;
+            .then(|| codec.state_key(&record, &mut KeyRule::default(), (0, 1)));
         let previous = key.as_ref().map(|key| {
-            let state = self.states.get(key).and_then(Option::as_ref);
+            let state = key
+                .as_ref()
+                .ok()
+                .and_then(|it| self.states.get(it)?.as_ref());
             state
                 .map(|it| codec.previous(it))
                 .transpose()
@@ -321,7 +323,11 @@ impl FunctionTrial {
             .run((source, partition), &input, previous.as_slice())
             .await;
         let results = outcomes.map_err(|it| it.to_string())?.swap_remove(0)?;
-        if !self.has_targets && key.is_none() {
+        // A program can leave out a record that has no key.
+        let key = key
+            .filter(|it| it.is_ok() || !results.is_empty())
+            .transpose()?;
+        if !self.has_targets && !function.is_stateful {
             let named = results.iter().filter_map(|it| it.topic.clone());
             function
                 .targets

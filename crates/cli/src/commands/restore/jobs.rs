@@ -174,8 +174,10 @@ pub(super) async fn check(client: &Client, manifest: &BackupManifest) -> Vec<Str
                 .err()
                 .map(|it| it.to_string()),
         );
+        // A function waits for its topics, and must not hold up the rest of a cluster.
         for target in job
             .written_topics()
+            .filter(|_| job.kind != JobKind::Function)
             .filter(|name| manifest.topics.iter().all(|it| it.name != *name))
         {
             if let Err(error) = client.admin().describe_topic(target).await {
