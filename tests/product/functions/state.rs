@@ -27,7 +27,7 @@ pub(crate) fn add(suite: &mut Suite) {
         states_that_do_not_fit_into_the_cache_are_looked_up,
         a_function_waits_if_its_backlog_is_trimmed,
         a_program_can_leave_out_records_without_a_key,
-        a_state_does_not_expire_while_a_function_in_front_is_paused,
+        a_state_does_not_expire_while_a_record_waits_for_it,
         a_state_expires_only_with_the_retention_of_its_function,
         a_stateful_function_is_tested_and_applied_from_a_file,
         a_stateful_function_needs_permissions_on_its_target,
@@ -291,8 +291,6 @@ fn states_that_do_not_fit_into_the_cache_are_looked_up() {
 fn a_state_expires_only_with_the_retention_of_its_function() {
     let (broker, site) = start(&[]);
     site.create_stateful(SUM, "--retention 1h");
-    site.run("topic create copy");
-    site.run("function create copy --topic sums --to copy --jq .");
     // Retention counts from the writing of a result, and not from the time of its record.
     site.tool("produce in --input records")
         .stdin(r#"{"key":"ann","value":"1","timestamp":1000}"#)
@@ -309,13 +307,7 @@ fn a_state_expires_only_with_the_retention_of_its_function() {
         .run()
         .expect_error_text("delete older states");
     site.expect_error("function update f --retention 0 --accept-loss", "at least");
-    site.run("job pause f");
-    site.write("in", "ann:2");
     site.run("function update f --retention 1s --accept-loss");
-    // The state outlasts its retention, because a record is waiting for it.
-    std::thread::sleep(std::time::Duration::from_secs(3));
-    site.run("job resume f");
-    broker.expect_values("copy", &["1", "3"]);
     site.expect_state("ann", "");
     site.run("function update f --no-retention");
     assert!(
@@ -464,19 +456,22 @@ fn a_program_can_leave_out_records_without_a_key() {
     broker.expect_values("sums", &["1", "3"]);
 }
 
-fn a_state_does_not_expire_while_a_function_in_front_is_paused() {
-    let (broker, site) = start(&[]);
-    site.run("topic create raw");
-    site.run("function create front --topic raw --to in --from earliest --jq .");
-    site.create_stateful(SUM, "--retention 1h");
-    site.run("function create copy --topic sums --to out --from earliest --jq .");
-    site.write("raw", "ann:1");
-    site.expect_state("ann", "1");
-    site.run("job pause front");
-    site.write("raw", "ann:2");
-    site.run("function update f --retention 1s --accept-loss");
-    std::thread::sleep(std::time::Duration::from_secs(3));
-    site.run("job resume front");
-    broker.expect_values("out", &["1", "3"]);
-    site.expect_state("ann", "");
+fn a_state_does_not_expire_while_a_record_waits_for_it() {
+    for (job, values) in [("f", "ann:1 ann:[] ann:2"), ("front", "ann:1 ann:0 ann:2")] {
+        let (broker, site) = start(&[]);
+        site.run("topic create raw");
+        site.write("raw", values);
+        let line = "create front --topic raw --to in --from earliest";
+        broker
+            .function(line, "if .value == 0 then error end")
+            .succeed();
+        site.create_stateful(SUM, "--retention 1h");
+        site.run("function create copy --topic sums --to out --from earliest --jq .");
+        broker.expect_job(job, "has failed");
+        site.run("function update f --retention 1s --accept-loss");
+        std::thread::sleep(std::time::Duration::from_secs(3));
+        site.run(&format!("job skip {job} --yes"));
+        broker.expect_values("out", &["1", "3"]);
+        site.expect_state("ann", "");
+    }
 }
