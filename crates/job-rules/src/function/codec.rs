@@ -339,20 +339,9 @@ impl FunctionCodec<'_> {
         } else {
             None
         };
-        // A subject can have several types of events, and one must not become another.
-        let (name, schema) = match original.as_ref().zip(schema_name(record, part)) {
-            Some(((own, _), own_name))
-                if own_name != name
-                    && own
-                        .type_name()
-                        .zip(schema.type_name())
-                        .is_some_and(|it| it.0 != it.1)
-                    && (self.is_in_subject)(target, part, own_name) =>
-            {
-                (own_name, Arc::clone(own))
-            }
-            _ => (name, schema),
-        };
+        let (name, schema) = self
+            .own_version(source, (target, name, &schema), original.as_ref())
+            .unwrap_or((name, schema));
         let mismatch = |why: String| {
             CodecError::Invalid(format!(
                 "the {} of a result does not match {name} of topic {target}: {why}",
@@ -438,6 +427,21 @@ impl FunctionCodec<'_> {
         payload
             .map(|it| name.prefix(&it).into())
             .map_err(|why| mismatch(format!("{why}. {advice}")))
+    }
+
+    /// A subject can have several types of events, and one must not become another. So a record keeps its version if the chosen
+    /// one has another type.
+    fn own_version(
+        &self,
+        source: &SourcePart<'_>,
+        (target, name, chosen): (&str, SchemaName, &Schema),
+        original: Option<&TypedPayload>,
+    ) -> Option<(SchemaName, Arc<Schema>)> {
+        let (own, own_name) = (&original?.0, schema_name(source.record, source.part)?);
+        let is_kept = own_name != name
+            && own.type_name()? != chosen.type_name()?
+            && (self.is_in_subject)(target, source.part, own_name);
+        is_kept.then(|| (own_name, Arc::clone(own)))
     }
 
     pub(super) fn original(
