@@ -1,6 +1,6 @@
 //! Reads partitions record by record, with one response in memory.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use ottla_client::consumer::{ConsumerError, FetchedRecordsIter};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
@@ -144,15 +144,8 @@ pub async fn offset_of(
     partition: &TopicPartition,
     spec: OffsetSpec,
 ) -> Result<Offset, ClientError> {
-    let asked = BTreeMap::from([(partition.clone(), spec)]);
-    let mut found = client
-        .admin()
-        .list_offsets(asked, IsolationLevel::ReadUncommitted)
-        .await;
-    Ok(found
-        .remove(partition)
-        .expect("every partition is in the result")?
-        .offset)
+    let (admin, isolation) = (client.admin(), IsolationLevel::ReadUncommitted);
+    admin.list_offset(partition, spec, isolation).await
 }
 
 /// `None` for a topic that does not exist.

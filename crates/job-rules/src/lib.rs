@@ -8,6 +8,7 @@
 //! - [`position`] tells which records have been delivered, and [`saved`] stores that with a committed offset.
 //! - [`output`] builds the batches of one transaction, and [`placement`] chooses their partitions.
 //! - [`open_transaction`] notices what holds a source back, and [`redriven`] tells where a redriven record comes from.
+//! - [`repeats`] stamps the results that reach a stateful function.
 //! - [`hold`] decides when retention and compaction stop waiting for a job.
 //! - [`clock`] derives the cluster's time from the clocks of the brokers.
 //! - [`function`] and [`push`] have the rules of functions and of push subscriptions.
@@ -22,5 +23,6 @@ pub mod placement;
 pub mod position;
 pub mod push;
 pub mod redriven;
+pub mod repeats;
 pub mod retry;
 pub mod saved;

@@ -7,8 +7,10 @@ use ottla_protocol::records::{BatchBuilder, Compression, RecordView};
 use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
+use crate::function::resume::{HEADER, SourceStamp};
 use crate::intake::RECORD_OVERHEAD_BYTES;
 use crate::placement::TargetPartitions;
+use crate::repeats::ResultWriter;
 use crate::retry::{ATTEMPT, RETURN_TO, RetryPolicy};
 
 /// Where the records of one partition go.
@@ -79,6 +81,11 @@ impl DueRecord {
         record.size_bytes() + RECORD_OVERHEAD_BYTES
     }
 
+    pub fn stamp(&self) -> SourceStamp {
+        let parts = [self.key.as_deref(), self.value.as_deref()];
+        SourceStamp::of_parts(self.offset, self.timestamp, parts)
+    }
+
     fn header(&self, name: &str) -> Option<&str> {
         let (_, value) = self.headers.iter().rfind(|it| it.0 == name.as_bytes())?;
         str::from_utf8(value.as_ref()?).ok()
@@ -92,6 +99,12 @@ impl DueRecord {
 }
 
 impl Routes {
+    pub fn partition_in(&self, topic: &RoutedTopic, record: &DueRecord) -> usize {
+        topic
+            .partitions
+            .for_same_key(record.key.as_deref(), self.partition)
+    }
+
     /// Whether the record goes to the dead-letter topic without an attempt to forward it.
     pub fn is_exhausted(&self, record: &DueRecord) -> bool {
         self.retry
@@ -113,8 +126,15 @@ impl Output {
         }
     }
 
-    pub fn add_copy(&mut self, routes: &Routes, record: &DueRecord) {
-        let headers = Vec::from_iter(record.headers.iter().map(|it| (&it.0[..], it.1.as_deref())));
+    /// There is a `writer` if the copy reaches a stateful function.
+    pub fn add_copy(&mut self, routes: &Routes, record: &DueRecord, writer: Option<&ResultWriter>) {
+        let stamp = writer.map(|it| it.text_for(record.stamp()));
+        let mut headers =
+            Vec::from_iter(record.headers.iter().map(|it| (&it.0[..], it.1.as_deref())));
+        if let Some(stamp) = &stamp {
+            headers.retain(|it| it.0 != HEADER.as_bytes());
+            headers.push((HEADER.as_bytes(), Some(stamp.as_bytes())));
+        }
         self.add(routes, &routes.target, record, record.timestamp, &headers);
     }
 
@@ -172,9 +192,7 @@ impl Output {
         timestamp: i64,
         headers: &[(&[u8], Option<&[u8]>)],
     ) -> &mut OutputBatch {
-        let partition = topic
-            .partitions
-            .for_same_key(record.key.as_deref(), routes.partition);
+        let partition = routes.partition_in(topic, record);
         let batch = self
             .batches
             .entry((topic.name.clone(), partition))

@@ -12,6 +12,7 @@ use ottla_broker_state::leader::find_leader;
 use ottla_client::admin::{AppendFailure, CommittedOffset};
 use ottla_client::{Client, TopicPartition};
 use ottla_job_rules::output::{DueRecord, Output, codec_for_copies};
+use ottla_job_rules::repeats::ResultWriter;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::records::{Batch, Compression};
 use ottla_protocol::{ErrorCode, Offset};
@@ -124,9 +125,9 @@ impl Delivery {
         job: &Instance,
         session: &mut Session,
         work: &JobWork,
-        (records, now_ms): (&[DueRecord], i64),
+        (records, writer, now_ms): (&[DueRecord], Option<&ResultWriter>, i64),
     ) -> Result<(), DeliveryError> {
-        let (output, counts) = self.route(work, records, now_ms);
+        let (output, counts) = self.route(work, records, writer, now_ms);
         let batches = build(job, session, output)?;
         let metrics = &job.runner.metrics;
         let position = session.offset_to_commit(job);
@@ -174,7 +175,13 @@ impl Delivery {
     }
 
     /// Also returns how many records are forwarded, become dead letters, and are skipped.
-    fn route(&self, work: &JobWork, records: &[DueRecord], now_ms: i64) -> (Output, [u64; 3]) {
+    fn route(
+        &self,
+        work: &JobWork,
+        records: &[DueRecord],
+        writer: Option<&ResultWriter>,
+        now_ms: i64,
+    ) -> (Output, [u64; 3]) {
         let mut output = Output::new(
             match codec_for_copies(records.iter().map(|it| it.compression)) {
                 // All clients can read gzip.
@@ -192,7 +199,7 @@ impl Delivery {
                     counts[1] += 1;
                 }
                 _ => {
-                    output.add_copy(routes, record);
+                    output.add_copy(routes, record, writer);
                     counts[0] += 1;
                 }
             }

@@ -61,6 +61,17 @@ pub(crate) enum JobError {
          twice: run that program until the function has passed the offset, or trim the topic and rebuild the stateful function"
     )]
     OtherResults(TopicPartition, Offset),
+    #[error(
+        "{0} has the result of a record at offset {1} that the job's source does not have, as after a failover or a restore. If \
+         the lost records are sent again, a stateful function counts them twice: continue with `ottla job resume --accept-repeats`, \
+         or trim the target, reset the job's offsets and rebuild the stateful function"
+    )]
+    LostRecords(TopicPartition, Offset),
+    #[error(
+        "{0} has more copies of the job's pending records than the job can leave out, and a stateful function would count them \
+         twice: continue with `ottla job resume --accept-repeats`, or trim the target and rebuild the stateful function"
+    )]
+    TooManyCopies(TopicPartition),
     #[error("topic {0} has been created again")]
     NewTarget(String),
     #[error(
@@ -88,6 +99,8 @@ impl JobError {
             | JobError::NoTarget(_)
             | JobError::OtherKeys(_)
             | JobError::OtherResults(..)
+            | JobError::LostRecords(..)
+            | JobError::TooManyCopies(_)
             | JobError::DoubtfulState { .. }
             | JobError::UnknownPosition(_) => true,
             JobError::Io(_)

@@ -14,6 +14,7 @@ use crate::delivery::{Delivery, DeliveryError};
 use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
 use crate::mover::{Backlog, StepRequest};
+use crate::repeats::writer_for;
 use crate::service::POLL_INTERVAL;
 use crate::session::Session;
 use crate::settings::{JobSettings, JobWork};
@@ -133,6 +134,9 @@ impl Instance {
                     .unwrap_or(0),
             )
         };
+        if Box::pin(session.earlier.search(self)).await? {
+            return Ok(Duration::ZERO);
+        }
         let stable_end = self.partition.watermarks().last_stable_offset;
         let is_unblocked = delivery.reconsider(work);
         let must_save =
@@ -150,10 +154,30 @@ impl Instance {
             blocked: delivery.blocked(work),
             is_by_key: work.is_by_key,
         };
-        let now_ms = request.now_ms;
-        let step = session
+        let (now_ms, before) = (request.now_ms, session.position().clone());
+        let mut step = session
             .with_mover(self, move |mover, log| mover.step(log, &request))
             .await?;
+        let (routes, target) = (&work.routes, &work.routes.target);
+        // A later search relies on a stamp that is not before the mark, even if the clock has gone back.
+        let writer = step.records.first().and_then(|_| {
+            let (image, mark) = (broker.metadata_cache.current(), before.lowest_mark());
+            writer_for(self, &image, &target.name, None, now_ms.max(mark.due_ms))
+        });
+        let routed = if writer.is_some() { usize::MAX } else { 1 };
+        for record in step.records.iter().take(routed) {
+            let number = routes.partition_in(target, record);
+            session
+                .earlier
+                .expect(&target.name, number, writer.as_ref());
+        }
+        if session.earlier.must_search() {
+            session.rewind(before);
+            progress.planned = None;
+            return Ok(Duration::ZERO);
+        }
+        let due = step.records.len();
+        step.records.retain(|it| !session.earlier.take_copy(it));
         if let Some(end) = step.depends_on_log_below {
             // A cancellation that any leader has acknowledged before the due time is in this log.
             self.confirm_leadership().await?;
@@ -162,10 +186,15 @@ impl Instance {
         (delivery.blocked_at, progress.planned) =
             (step.blocked_at, Some((stable_end, step.next_ms)));
         progress.counted.iter_mut().for_each(|it| it.1 = None);
-        session.has_canceled |= step.canceled > 0;
+        session.has_dropped |= step.canceled > 0 || step.records.len() < due;
         if !step.records.is_empty() || must_save {
             delivery
-                .send(self, session, work, (&step.records, now_ms))
+                .send(
+                    self,
+                    session,
+                    work,
+                    (&step.records, writer.as_ref(), now_ms),
+                )
                 .await?;
         }
         self.runner.metrics.canceled.add(step.canceled);

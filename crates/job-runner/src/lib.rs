@@ -9,6 +9,7 @@
 //! - [`forwarding`] is the loop for a waiting topic, and [`session`] its producer and position between two errors.
 //! - [`mover`] finds the records that are due.
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
+//! - [`repeats`] finds the results that a target already has after a restore or a failover, with [`reading`].
 //! - [`holds`] tells each replica which records retention and compaction must leave alone.
 //! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
 //! - [`ancestors`] makes functions and subscriptions read a parent partition before its child.
@@ -28,6 +29,8 @@ mod instance;
 mod metrics;
 mod mover;
 mod push;
+mod reading;
+mod repeats;
 mod service;
 mod session;
 mod settings;

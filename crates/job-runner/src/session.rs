@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout};
 use crate::failure::JobError;
 use crate::instance::Instance;
 use crate::mover::Mover;
+use crate::repeats::{EarlierResults, ResultOrder};
 use crate::service::JobRunner;
 
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -32,8 +33,9 @@ pub(crate) struct Session {
     timers: usize,
     saved_seen: Offset,
     pub(crate) saved_at: Instant,
-    /// Records have been canceled since the position was committed.
-    pub(crate) has_canceled: bool,
+    /// Records have been canceled or left out since the position was committed.
+    pub(crate) has_dropped: bool,
+    pub(crate) earlier: EarlierResults,
 }
 
 /// The position that a committed offset stands for. Returns `None` if its metadata is not understood.
@@ -68,7 +70,8 @@ impl Session {
             timers: 0,
             saved_seen: committed.map_or(Offset::ZERO, |it| it.offset),
             saved_at: Instant::now(),
-            has_canceled: false,
+            has_dropped: false,
+            earlier: EarlierResults::new(job, position.clone(), ResultOrder::ByDueTime),
             mover: Some(Mover::new(position)),
         })
     }
@@ -88,7 +91,7 @@ impl Session {
         let (result, mover) = worked
             .and_then(|it| it)
             .map_err(|error| JobError::unreadable(&job.name, &error))?;
-        self.count_timers(mover.timers_in_memory());
+        self.count_timers(mover.timers_in_memory() + self.earlier.copies_in_memory());
         self.mover = Some(mover);
         Ok(result)
     }
@@ -114,7 +117,7 @@ impl Session {
     }
 
     pub(crate) fn has_unsaved_progress(&self) -> bool {
-        self.has_canceled || self.position().seen() != self.saved_seen
+        self.has_dropped || self.position().seen() != self.saved_seen
     }
 
     /// The position, for the next transaction to commit.
@@ -123,11 +126,16 @@ impl Session {
     }
 
     pub(crate) fn note_saved(&mut self) {
-        (self.saved_seen, self.saved_at, self.has_canceled) =
+        (self.saved_seen, self.saved_at, self.has_dropped) =
             (self.position().seen(), Instant::now(), false);
     }
 
-    fn position(&self) -> &Position {
+    /// Undoes a step that has not been sent.
+    pub(crate) fn rewind(&mut self, position: Position) {
+        self.mover = Some(Mover::new(position));
+    }
+
+    pub(crate) fn position(&self) -> &Position {
         &self
             .mover
             .as_ref()

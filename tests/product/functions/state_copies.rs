@@ -19,6 +19,8 @@ pub(crate) fn add(suite: &mut Suite) {
         a_function_whose_topics_were_replaced_loses_no_state_and_blocks_no_restore,
         a_function_in_front_repeats_no_result_after_a_restore,
         a_function_in_front_repeats_no_result_after_a_failover,
+        a_waiting_topic_in_front_repeats_no_record_after_a_failover,
+        a_waiting_topic_in_front_waits_if_it_has_lost_forwarded_records,
     );
 }
 
@@ -203,6 +205,9 @@ fn a_function_in_front_repeats_no_result_after_a_restore() {
     site.run("restore --topic raw");
     site.write("raw", "ann:100000");
     site.run("job resume front");
+    site.wait_for("job describe front", "--accept-repeats");
+    site.run("get sums all").expect_lines(&["24003"]);
+    site.run("job resume front --accept-repeats");
     site.expect_state("all", "124003");
 
     // The results of another program are neither repeated nor taken for its own.
@@ -233,6 +238,70 @@ fn a_function_in_front_repeats_no_result_after_a_failover() {
     west.run("job resume f");
     west.write("raw", "ann:10000 bob:10000 cy:10000 di:10000");
     west.expect_state("all", "44003");
+}
+
+/// The records go to every partition of the target, and are not forwarded in the order of their offsets.
+fn write_delayed(site: &Site, value: u32) {
+    for (key, delay) in [
+        ("ann", 900),
+        ("bob", 600),
+        ("ann", 300),
+        ("cy", 0),
+        ("di", 0),
+    ] {
+        site.run(&format!(
+            "produce later --key {key} --value {value} --delay {delay}ms"
+        ));
+    }
+}
+
+fn a_waiting_topic_in_front_repeats_no_record_after_a_failover() {
+    let ((mut primary, east), (_standby, west)) = (start(settings()), start(settings()));
+    east.run("topic create in -p 3");
+    east.run("topic create later -c ottla.forward.to=in");
+    east.create_stateful(SUM, "");
+    write_delayed(&east, 1);
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    west.expect_state("ann", "2");
+    write_delayed(&east, 10);
+    west.expect_state("ann", "22");
+    west.wait_until_caught_up();
+    primary.kill();
+    west.run("link failover dr --yes --accept-differences");
+    // The link may have copied the last position too, and the test must not depend on that.
+    west.run("group reset-offsets ottla.job.forward.later --topic later --to 5 --execute");
+    west.run("job resume forward.later");
+    west.run("job resume f");
+    write_delayed(&west, 100);
+    for (key, sum) in [("ann", "222"), ("bob", "111"), ("cy", "111"), ("di", "111")] {
+        west.expect_state(key, sum);
+    }
+}
+
+fn a_waiting_topic_in_front_waits_if_it_has_lost_forwarded_records() {
+    let store = DirectoryStore::new();
+    let (_broker, site) = start(on_demand(&store).with("ottla.remote.delete.delay.ms", "3600000"));
+    site.run("topic create in");
+    site.run("topic create later -c ottla.forward.to=in");
+    site.create_stateful(SUM, "");
+    site.write("later", "ann:1");
+    site.expect_state("ann", "1");
+    site.run("job pause forward.later");
+    site.write("later", "ann:10");
+    site.run("store backup");
+    site.run("job resume forward.later");
+    site.write("later", "ann:100");
+    site.expect_state("ann", "111");
+
+    site.run("topic delete later --yes");
+    site.run("restore --topic later");
+    site.write("later", "ann:1000");
+    site.run("job resume forward.later");
+    site.wait_for("job describe forward.later", "--accept-repeats");
+    site.run("get sums ann").expect_lines(&["111"]);
+    site.run("job resume forward.later --accept-repeats");
+    site.expect_state("ann", "1111");
 }
 
 fn a_function_whose_topics_were_replaced_loses_no_state_and_blocks_no_restore() {

@@ -9,6 +9,7 @@ use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use super::Admin;
 use crate::client::{LeaderResponse, PerPartition};
+use crate::error::ClientError;
 use crate::partition::{IsolationLevel, OffsetSpec, TopicPartition};
 use crate::wire::str_bytes;
 
@@ -32,6 +33,21 @@ impl Admin<'_> {
     ) -> PerPartition<ListedOffset> {
         let ask = |leader, group| self.ask_leader(leader, group, isolation);
         self.client.request_by_leader(specs, ask).await
+    }
+
+    /// Looks up one offset of one partition.
+    ///
+    /// # Errors
+    /// The request fails.
+    pub async fn list_offset(
+        &self,
+        partition: &TopicPartition,
+        spec: OffsetSpec,
+        isolation: IsolationLevel,
+    ) -> Result<Offset, ClientError> {
+        let asked = BTreeMap::from([(partition.clone(), spec)]);
+        let found = self.list_offsets(asked, isolation).await.remove(partition);
+        Ok(found.expect("every partition is in the result")?.offset)
     }
 
     async fn ask_leader(

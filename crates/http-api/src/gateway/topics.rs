@@ -65,10 +65,8 @@ pub(super) async fn offset_of(
     partition: &TopicPartition,
     spec: OffsetSpec,
 ) -> Result<Offset, GatewayError> {
-    let (admin, specs) = (client.admin(), [(partition.clone(), spec)].into());
-    let mut found = admin.list_offsets(specs, IsolationLevel::default()).await;
-    let found = found.remove(partition);
-    Ok(found.expect("every partition is in the result")?.offset)
+    let (admin, isolation) = (client.admin(), IsolationLevel::default());
+    Ok(admin.list_offset(partition, spec, isolation).await?)
 }
 
 fn all_partitions(topic: &TopicMetadata) -> Vec<Value> {

@@ -11,9 +11,9 @@ use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
 use super::key_claims::{GuardedTopics, KeyClaims};
-use super::repeats::ResultWriter;
 use crate::placement::TargetPartitions;
 use crate::redriven::note_timestamp;
+use crate::repeats::ResultWriter;
 
 /// A lookup reads a whole batch.
 const STATE_BATCH_BYTES: usize = 64 << 10;

@@ -16,6 +16,5 @@ pub mod fields;
 pub mod frames;
 pub mod key_claims;
 mod messages;
-pub mod repeats;
 pub mod resume;
 pub mod state;

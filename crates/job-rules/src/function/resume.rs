@@ -13,10 +13,10 @@ use ottla_protocol::Offset;
 use ottla_protocol::records::{Record, RecordHeader};
 
 /// Its value is `OFFSET:FINGERPRINT`, where the fingerprint is a CRC-32C of the timestamp, key and value, in hexadecimal.
-pub(super) const HEADER: &str = "ottla-source";
+pub(crate) const HEADER: &str = "ottla-source";
 
 /// The record of the source from which a result has come.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct SourceStamp {
     pub offset: Offset,
     fingerprint: u32,
@@ -78,11 +78,23 @@ pub enum StateConflict {
 
 impl SourceStamp {
     pub fn of(record: &Record) -> SourceStamp {
-        let parts = [&record.key, &record.value].into_iter().flatten();
-        let first = crc32c::crc32c(&record.timestamp.to_be_bytes());
+        let parts = [record.key.as_deref(), record.value.as_deref()];
+        SourceStamp::of_parts(record.offset, record.timestamp, parts)
+    }
+
+    /// `parts` are the key and the value.
+    pub(crate) fn of_parts(
+        offset: Offset,
+        timestamp: i64,
+        parts: [Option<&[u8]>; 2],
+    ) -> SourceStamp {
+        let first = crc32c::crc32c(&timestamp.to_be_bytes());
         SourceStamp {
-            offset: record.offset,
-            fingerprint: parts.fold(first, |sum, it| crc32c::crc32c_append(sum, it)),
+            offset,
+            fingerprint: parts
+                .into_iter()
+                .flatten()
+                .fold(first, crc32c::crc32c_append),
         }
     }
 
@@ -99,12 +111,12 @@ impl SourceStamp {
         SourceStamp::parse(SourceStamp::text_in(result)?)
     }
 
-    pub(super) fn text_in(result: &Record) -> Option<&str> {
+    pub(crate) fn text_in(result: &Record) -> Option<&str> {
         let header = result.headers.iter().rfind(|it| it.key == HEADER)?;
         str::from_utf8(header.value.as_ref()?).ok()
     }
 
-    pub(super) fn parse(text: &str) -> Option<SourceStamp> {
+    pub(crate) fn parse(text: &str) -> Option<SourceStamp> {
         let (offset, fingerprint) = text.split_once(':')?;
         Some(SourceStamp {
             offset: Offset(

@@ -2,7 +2,6 @@
 //!
 //! - `task` is the loop of one partition, and `status` is what it reports.
 //! - `plan` gathers what a step depends on, `step` turns fetched records into the output of a transaction, and `commit` writes it.
-//! - `repeats` finds the results that a target already has, with `reading`.
 //! - `redrive_guard` keeps redriven records from bringing old values back.
 //! - `index_by_field` keeps a function from leaving outdated keys in an indexed topic, and `event_types` from turning one
 //!   event into another.
@@ -17,9 +16,7 @@ mod index_by_field;
 pub mod modules;
 mod plan;
 mod pool;
-mod reading;
 mod redrive_guard;
-mod repeats;
 mod state;
 mod state_cache;
 mod state_position;

@@ -4,20 +4,18 @@ use std::sync::{Arc, Weak};
 
 use ottla_job_rules::function::batches::{FunctionRoutes, OutputTopic};
 use ottla_job_rules::function::key_claims::GuardedTopics;
-use ottla_job_rules::function::repeats::ResultWriter;
 use ottla_job_rules::placement::TargetPartitions;
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::extensions::job_definition::{dead_letter_topic, job_source};
-use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::redrive_guard::guarded_topics;
-use super::repeats::reaches_state;
 use super::step::StepPlan;
 use super::task::{FunctionSession, FunctionWork, Progress};
 use crate::failure::JobError;
 use crate::instance::Instance;
+use crate::repeats::writer_for;
 use crate::settings::skipped_offsets;
-use crate::status::status_number;
+use ottla_job_rules::repeats::ResultWriter;
 
 /// What follows from the topics that the results reach. It takes a look at all jobs, so it is kept until the metadata changes.
 pub(super) struct Downstream {
@@ -30,12 +28,11 @@ pub(super) struct Downstream {
 impl Downstream {
     fn of(job: &Instance, image: &Arc<MetadataImage>, work: &FunctionWork<'_>) -> Downstream {
         let (function, source) = (work.function, job_source(work.configs).unwrap_or_default());
-        let number = status_number(job.name.partition, job.is_redrive);
+        let now_ms = job.runner.broker.clock.now_ms();
         // A stateful function has no dead letters, applies the records in the order of its source, and has stamps of its own.
         let writer = |target: &String| {
-            (!function.is_stateful && reaches_state(image, target)).then(|| {
-                ResultWriter::new(&job.group[ID_PREFIX.len()..], number, &function.program)
-            })
+            (!function.is_stateful)
+                .then(|| writer_for(job, image, target, Some(&function.program), now_ms))?
         };
         Downstream {
             image: Arc::downgrade(image),

@@ -13,10 +13,10 @@ use ottla_platform::planted::PlantedBug;
 use ottla_protocol::extensions::function_state::state_retention_ms;
 use ottla_protocol::{Offset, TopicId};
 
-use super::reading::{RecordReader, SEARCH_OFFSETS};
 use super::state::look_up;
 use crate::failure::JobError;
 use crate::instance::Instance;
+use crate::reading::{RecordReader, SEARCH_OFFSETS};
 
 pub(super) struct PositionFinder<'a> {
     reader: RecordReader<'a>,

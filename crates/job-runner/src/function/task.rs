@@ -28,7 +28,6 @@ use tokio::time::{Instant, sleep, timeout};
 use super::commit::{CommitError, commit};
 use super::index_by_field::key_objection;
 use super::plan::{Downstream, plan};
-use super::repeats::EarlierResults;
 use super::state::{self, FunctionState};
 use super::state_cache::StateCache;
 use super::state_position::PositionFinder;
@@ -39,6 +38,7 @@ use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
 use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
+use crate::repeats::{EarlierResults, ResultOrder};
 use crate::service::POLL_INTERVAL;
 use crate::settings::check_transactions;
 use crate::status::{Failing, RETRY_DELAY_MIN};
@@ -193,7 +193,7 @@ async fn advance(
                 saved_at: Instant::now(),
                 opened_ms: job.runner.broker.clock.now_ms(),
                 ancestors: AncestorWait::default(),
-                earlier: EarlierResults::new(job, next),
+                earlier: EarlierResults::new(job, position.clone(), ResultOrder::ByOffset),
                 opened_at: position,
                 state: None,
             }
@@ -340,7 +340,13 @@ async fn step(
         Some(mut step) => (step.next, std::mem::take(&mut step.output), Some(step)),
         None => (session.next, FunctionOutput::default(), None),
     };
-    if !session.earlier.admit(&plan.routes, &output) {
+    for (target, number) in output.batches.keys() {
+        let topic = plan.routes.topic(*target);
+        session
+            .earlier
+            .expect(&topic.name, *number, topic.writer.as_ref());
+    }
+    if session.earlier.must_search() {
         return Ok(true);
     }
     if must_save

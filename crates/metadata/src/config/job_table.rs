@@ -15,7 +15,7 @@ use ottla_protocol::extensions::job_definition::{
     TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{MISSED, PAUSED, SKIP};
+use ottla_protocol::extensions::jobs::{MISSED, PAUSED, REPEATS_ACCEPTED, SKIP};
 
 use super::group_table::{GroupKey, GroupValueRule};
 use super::{ConfigType, JOB_PRINCIPAL};
@@ -99,6 +99,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
         emptied. ottla function rebuild sets it."),
     text(REDRIVE_TOPIC, "The topic from which a function or a push subscription reads its redriven dead letters. The first \
         redrive sets it."),
+    key((REPEATS_ACCEPTED, ConfigType::Long, "0", GroupValueRule::ByType), "The job does not wait for a decision about the \
+        results that it has written up to this time. ottla job resume --accept-repeats sets it."),
     text(RESTART, "When and where a capture was told to continue, as TIME:START. ottla job resume --from sets it."),
     key((SKIP, ConfigType::List, "", GroupValueRule::PartitionOffsets), "The records that the job drops if they fail or \
         their target rejects them, as a list of partition:offset pairs."),

@@ -10,7 +10,7 @@ pub use super::capture_definition::{
     CaptureDefinition, CaptureStart, TimePartitioning, capture_writers,
 };
 use super::function_state::{FUNCTION_STATEFUL, KEY_RULE, REBUILDING, check_state, state_target};
-use super::jobs::{FORWARD_PREFIX, MISSED, PAUSED, SKIP};
+use super::jobs::{FORWARD_PREFIX, MISSED, PAUSED, REPEATS_ACCEPTED, SKIP};
 
 pub(super) type Configs = BTreeMap<String, String>;
 
@@ -393,7 +393,8 @@ pub fn defines_job(name: &str) -> bool {
 }
 
 /// The configs with which commands and the controller operate a job. They are no part of its definition.
-pub const OPERATING_CONFIGS: [&str; 9] = [
+pub const OPERATING_CONFIGS: [&str; 10] = [
+    REPEATS_ACCEPTED,
     KEY_RULE,
     REBUILDING,
     PAUSED,

@@ -43,6 +43,8 @@ pub const PAUSED: &str = "ottla.job.paused";
 pub const SKIP: &str = "ottla.job.skip";
 /// The partitions in which retention and compaction no longer wait for the job. The job stops while it is set.
 pub const MISSED: &str = "ottla.job.missed";
+/// When someone has accepted that a stateful function may count the job's earlier results twice.
+pub const REPEATS_ACCEPTED: &str = "ottla.job.repeats.accepted.ms";
 /// With a partition's number, a read-only config whose value is a [`JobStatus`] as JSON. Each broker describes the
 /// partitions that it leads. The partitions of a redrive topic have the numbers of [`redrive_number`].
 pub const STATUS_PREFIX: &str = "ottla.job.status.";

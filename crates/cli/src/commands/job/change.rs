@@ -9,7 +9,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, RESTART};
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, parse_partition_offset};
+use ottla_protocol::extensions::jobs::{JobState, REPEATS_ACCEPTED, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 
 use super::run::JobArgs;
@@ -68,6 +68,11 @@ pub(crate) struct ResumeJobArgs {
     #[arg(long, value_name = "START", value_parser = parse_restart, allow_hyphen_values = true)]
     from: Option<RestartArg>,
 
+    /// Continue although the job's target has results of records that its source has lost. If those records are sent again, a
+    /// stateful function counts them twice
+    #[arg(long, conflicts_with = "from")]
+    accept_repeats: bool,
+
     #[command(flatten)]
     confirm: ConfirmArgs,
 }
@@ -100,7 +105,12 @@ pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
 }
 
 pub(super) async fn resume(
-    ResumeJobArgs { job, from, confirm }: ResumeJobArgs,
+    ResumeJobArgs {
+        job,
+        from,
+        accept_repeats,
+        confirm,
+    }: ResumeJobArgs,
 ) -> Result<(), CommandError> {
     if let Some(RestartArg(from)) = from {
         let (client, job) = job.open_as(JobKind::Capture).await?;
@@ -125,6 +135,12 @@ pub(super) async fn resume(
             .await?;
     }
     let (client, job) = job.find().await?;
+    if accept_repeats {
+        let now_ms = ottla_platform::clock::system().now_ms().to_string();
+        let group = ConfigResource::Group(job.job.group());
+        let change = [alteration(REPEATS_ACCEPTED, Some(&now_ms))];
+        client.admin().alter_configs(&group, &change, false).await?;
+    }
     let job = client.admin().resume_job(job).await?;
     message!("resumed job {}", job.job.name.clone());
     job.reason()

@@ -13,7 +13,8 @@ use ottla_protocol::extensions::job_definition::{
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
-    EXPECTED_OFFSETS, ID_PREFIX, JOB_PRINCIPAL, MISSED, NO_USER, OWN_USER, PAUSED, is_job_config,
+    EXPECTED_OFFSETS, ID_PREFIX, JOB_PRINCIPAL, MISSED, NO_USER, OWN_USER, PAUSED,
+    REPEATS_ACCEPTED, is_job_config,
 };
 use ottla_protocol::{ErrorCode, Offset, ProducerEpoch};
 
@@ -59,7 +60,7 @@ pub(super) fn select(manifest: &mut BackupManifest, live: &[Job]) {
             redrive_topic(configs).is_some_and(|it| topics.iter().any(|topic| topic.name == it));
         // The offsets that it was to skip may change.
         configs.retain(|name, _| {
-            [PLACEMENT, MISSED, KEY_RULE, REBUILDING].contains(&name.as_str())
+            [PLACEMENT, MISSED, KEY_RULE, REBUILDING, REPEATS_ACCEPTED].contains(&name.as_str())
                 || name == REDRIVE_TOPIC && has_redrives
                 || !OPERATING_CONFIGS.contains(&name.as_str())
         });

@@ -38,7 +38,7 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     gauge("ottla_job_transactions", "Transactions that jobs are preparing or running (limit 64)."),
     gauge(
         "ottla_job_timers",
-        "Pending records that jobs keep in memory until they are in an index file (limit 65,536 for each partition).",
+        "Pending records that jobs keep in memory until they are in an index file (limit 65,536 for each partition), and those that they must leave out after a failover (limit 1,048,576).",
     ),
     counter("ottla_capture_rows_total", "Rows that captures have committed, by outcome: decoded or error.").by(&["outcome"]),
     counter("ottla_capture_missed_offsets_total", "Offsets that were deleted before a capture had read them."),

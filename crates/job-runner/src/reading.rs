@@ -1,4 +1,4 @@
-//! Reads committed records of a function's source or targets, to find out what it has already done.
+//! Reads committed records of a job's source or targets, to find out what it has already done.
 
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
@@ -15,24 +15,24 @@ use crate::instance::Instance;
 
 const FETCH_BYTES: i32 = 256 << 10;
 /// A search from the end of a partition begins with this many offsets, and each further range is this many times as long.
-pub(super) const SEARCH_OFFSETS: i64 = 8;
+pub(crate) const SEARCH_OFFSETS: i64 = 8;
 
 #[derive(Clone, Copy)]
-pub(super) struct RecordReader<'a> {
-    pub(super) job: &'a Instance,
-    pub(super) principal: &'a JobPrincipal,
+pub(crate) struct RecordReader<'a> {
+    pub(crate) job: &'a Instance,
+    pub(crate) principal: &'a JobPrincipal,
 }
 
 impl RecordReader<'_> {
     /// Returns `None` if the source has no committed record at this offset.
-    pub(super) async fn source_record(self, offset: Offset) -> Result<Option<Record>, JobError> {
+    pub(crate) async fn source_record(self, offset: Offset) -> Result<Option<Record>, JobError> {
         let marks = self.job.partition.watermarks();
         let offsets =
             offset.max(marks.log_start_offset)..offset.next().min(marks.last_stable_offset);
         self.first(&self.job.name, offsets).await
     }
 
-    pub(super) async fn first(
+    pub(crate) async fn first(
         self,
         partition: &TopicPartition,
         offsets: Range<Offset>,
@@ -41,7 +41,7 @@ impl RecordReader<'_> {
         self.fold(partition, offsets, None, take).await
     }
 
-    pub(super) async fn last(
+    pub(crate) async fn last(
         self,
         partition: &TopicPartition,
         offsets: Range<Offset>,
@@ -51,7 +51,7 @@ impl RecordReader<'_> {
     }
 
     /// The offsets must be stable, so a broker that returns nothing is an error.
-    pub(super) async fn fold<T: Send + 'static>(
+    pub(crate) async fn fold<T: Send + 'static>(
         self,
         partition: &TopicPartition,
         mut offsets: Range<Offset>,
