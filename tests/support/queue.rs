@@ -3,7 +3,8 @@
 //!
 //! libtest-mimic reads the command line and prints the results, as `cargo test` does. It gets a
 //! thread for each case, and each thread waits for its turn: `schedule` decides which case is next,
-//! and `load` how many run at once. `timings` reports where the time went.
+//! and `load` how many run at once. `timings` reports where the time went. After the time in `OTTLA_DEADLINE`,
+//! no further case starts, and the remaining ones are reported as ignored.
 
 mod load;
 mod schedule;
@@ -11,9 +12,9 @@ mod timings;
 
 use std::process::ExitCode;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use libtest_mimic::{Arguments, Trial};
+use libtest_mimic::{Arguments, Completion, Trial};
 use load::CaseLimit;
 use schedule::Schedule;
 use timings::Timings;
@@ -31,7 +32,7 @@ pub fn run(suites: &[NamedSuite]) -> ExitCode {
     let mut arguments = Arguments::from_args();
     let (ended, ends) = mpsc::channel();
     let mut queue = Queue::new(CaseLimit::new(arguments.test_threads));
-    let mut trials = Vec::new();
+    let (mut trials, deadline) = (Vec::new(), deadline());
     for (suite_name, list_cases) in suites {
         let suite = list_cases();
         let number = queue.schedule.add_suite(suite.cases_at_once_max());
@@ -43,7 +44,7 @@ pub fn run(suites: &[NamedSuite]) -> ExitCode {
                 started,
                 ended: ended.clone(),
             };
-            let trial = trial(&name, case, turn);
+            let trial = trial(&name, case, turn, deadline);
             if !arguments.is_filtered_out(&trial) && !arguments.is_ignored(&trial) {
                 queue.schedule.add_case(number, queue.cases.len());
             }
@@ -67,11 +68,20 @@ pub fn run(suites: &[NamedSuite]) -> ExitCode {
     conclusion.exit_code()
 }
 
-fn trial(name: &str, case: Case, turn: Turn) -> Trial {
+fn deadline() -> Option<SystemTime> {
+    let seconds = std::env::var("OTTLA_DEADLINE").ok()?.parse();
+    let seconds = seconds.expect("OTTLA_DEADLINE must be a number of seconds since 1970");
+    Some(UNIX_EPOCH + Duration::from_secs(seconds))
+}
+
+fn trial(name: &str, case: Case, turn: Turn, deadline: Option<SystemTime>) -> Trial {
     Trial::ignorable_test(name, move || {
         let turn = turn;
         turn.started.recv().expect("the queue starts every case");
         let _running = Running(&turn);
+        if deadline.is_some_and(|it| SystemTime::now() > it) {
+            return Ok(Completion::ignored_with("not run: the deadline has passed"));
+        }
         (case.body)()
     })
 }
