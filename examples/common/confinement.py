@@ -1,4 +1,4 @@
-"""Gives a broker a small disk of its own, and a memory limit that the kernel enforces. Both need root."""
+"""Gives a broker a small disk of its own with the bandwidth of a cloud's default disk, and a memory limit that the kernel enforces. Both need root."""
 
 import contextlib
 import os
@@ -8,7 +8,9 @@ from pathlib import Path
 from common.lab import CannotRun, say
 
 DISK_MIB = 1024
+DISK_MIB_PER_SECOND = 125
 MEMORY_MIB = 512
+THROTTLE = Path("/sys/fs/cgroup/blkio/blkio.throttle.write_bps_device")
 
 
 def run(*command: str | Path) -> None:
@@ -24,6 +26,12 @@ def mount_disk(cleanup: contextlib.ExitStack, directory: Path) -> None:
     run("mkfs.ext4", "-q", "-m", "0", image)
     run("mount", "-o", "loop", image, directory)
     cleanup.callback(run, "umount", directory)
+    if not THROTTLE.exists():
+        raise CannotRun("confinement needs the blkio controller of cgroup v1")
+    number = directory.stat().st_dev
+    device = f"{os.major(number)}:{os.minor(number)}"
+    THROTTLE.write_text(f"{device} {DISK_MIB_PER_SECOND << 20}")
+    cleanup.callback(THROTTLE.write_text, f"{device} 0")
 
 
 def limit_memory(cleanup: contextlib.ExitStack, name: str, memory_mib: int = MEMORY_MIB) -> list[str]:

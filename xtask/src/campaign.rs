@@ -20,14 +20,15 @@ use crate::sim;
 const FILE: &str = "tests/campaign.tsv";
 const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
 /// Choose a new one for each release, and delete the file.
-const FIRST_SEED: u64 = 10_300_001;
+const FIRST_SEED: u64 = 10_400_001;
 /// The seeds run in batches, so that an interrupted campaign loses little.
 const SEEDS_PER_STEP: u64 = 100;
 /// Each kind of fault, with the minutes for which it runs. The scenario with all features has a step of its own.
-const CHAOS: [(&str, u64); 5] = [
+const CHAOS: [(&str, u64); 6] = [
     ("mixed", 10),
     ("power-cut", 10),
     ("store", 10),
+    ("slow-disk", 5),
     ("partition", 5),
     ("kill", 5),
 ];
@@ -167,6 +168,16 @@ fn steps() -> Vec<String> {
     }));
     let lasting = ["each", "each --brokers=5", "random", "upgrade --brokers=5"];
     steps.extend(lasting.map(|it| format!("prove lasting {it} --seed={FIRST_SEED}")));
+    // Large compressed batches, a slow store, a slow catalog, and the services of clouds.
+    let scripts = [
+        "readers confined",
+        "capture slow_store",
+        "capture slow_catalog",
+        "clouds",
+    ];
+    steps.extend(scripts.map(|it| format!("prove script {it}")));
+    // The Compose cluster, and the packages under other C libraries.
+    steps.extend(["docker", "dist --prove"].map(str::to_owned));
     steps.extend(FUZZ_TARGETS.map(|it| format!("prove fuzz --minutes=5 {it}")));
     steps.extend(["prove differential", "prove kubernetes", "ecosystem"].map(str::to_owned));
     steps.push(format!(

@@ -62,6 +62,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
         LongTest::Kubernetes => kubernetes(),
         LongTest::Differential => differential(),
         LongTest::Advisories => advisories(),
+        LongTest::Script { project, case } => script(project, case.as_deref()),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
         LongTest::Churn { minutes, seed } => churn(*minutes, seed.unwrap_or_else(new_seed)),
@@ -195,6 +196,14 @@ fn everything(minutes: u64, seed: u64, is_steady: bool, is_confined: bool) -> Co
         let released = releases::program_of(LATEST_RELEASE)?;
         command.arg("--released").arg(released);
     }
+    shell::run(&mut command)
+}
+
+fn script(project: &str, case: Option<&str>) -> CommandResult {
+    let mut command = shell::command(shell::root().join(format!("tests/long/{project}/run")));
+    command
+        .args(case)
+        .env("OTTLA_BIN", shell::broker_under_test()?);
     shell::run(&mut command)
 }
 

@@ -106,7 +106,7 @@ pub(super) enum LongTest {
         /// Inject no faults, and report memory, open files and latencies at the start and at the end
         #[arg(long)]
         steady: bool,
-        /// Give each broker a disk of 1 GiB and a memory limit of 512 MiB; this needs root and cgroup v1
+        /// Give each broker a disk of 1 GiB that writes 125 MiB/s, and a memory limit of 512 MiB; this needs root and cgroup v1
         #[arg(long)]
         confined: bool,
     },
@@ -137,6 +137,12 @@ pub(super) enum LongTest {
     Differential,
     /// Check the dependencies for security advisories in the RustSec database, with cargo-deny
     Advisories,
+    /// Run a case of a Python project in tests/long; without a case, `capture` and `readers` list theirs
+    Script {
+        #[arg(value_parser = ["capture", "clouds", "readers"])]
+        project: String,
+        case: Option<String>,
+    },
     /// Fill a topic with Kafka's producer-perf-test and count it back with the Java consumer
     BulkJava(BulkArgs),
     /// Fill a topic with Ottla's client and seeded payloads; a Java consumer must compute the same
