@@ -296,7 +296,7 @@ impl WalContent {
             .peek()
             .map_or(0, |it| it.saturating_sub(lacks_first.into()));
         while valid.next() == Some(&first_missing) {
-            first_missing += 1;
+            first_missing = first_missing.saturating_add(1);
         }
         let lacks_synced = first_missing < earlier.synced_below.max(later.synced_below);
         earlier.records.extend(later.records);
@@ -402,6 +402,14 @@ mod tests {
         let mut reused = file(1, 0..12);
         write(&mut reused, 3, 14..15, 0);
         assert_eq!(read([&reused, &file(2, 12..14)]), (vec![12, 13, 14], false));
+    }
+
+    #[test]
+    fn a_round_can_have_the_greatest_sequence_number() {
+        let (mut first, mut round) = (file(1, 0..0), vec![0; ROUND_HEADER_LEN]);
+        complete_round(&mut round, 1_001, u64::MAX, FIRST_ROUND_POSITION);
+        first[FIRST_ROUND_POSITION as usize..][..round.len()].copy_from_slice(&round);
+        assert_eq!(read([&first, &file(2, 0..0)]), (vec![], false));
     }
 
     #[test]
