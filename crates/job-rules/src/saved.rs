@@ -48,8 +48,12 @@ impl SavedPosition {
         text
     }
 
-    /// Returns `None` if the metadata is not a position.
+    /// Returns `None` if the metadata is not a position, or the offset is negative.
     pub fn decode(offset: Offset, metadata: &str) -> Option<SavedPosition> {
+        // A client can commit any number. Truncating to a negative one would break the order of the marks.
+        if offset < Offset::ZERO {
+            return None;
+        }
         let (metadata, state) = match metadata.split_once(STATE) {
             Some((rest, word)) => (rest, Some(state_mark(word)?)),
             None => (metadata, None),
@@ -153,6 +157,14 @@ mod tests {
         let mut expected = position_in("abc", Offset(10), TEXT).unwrap();
         expected.truncate(Offset(3));
         assert_eq!(position_in("abc", Offset(3), TEXT), Some(expected));
+    }
+
+    #[test]
+    fn a_negative_offset_is_not_a_position() {
+        for offset in [-1, i64::MIN] {
+            assert_eq!(position_in("abc", Offset(offset), TEXT), None);
+        }
+        assert!(position_in("abc", Offset::ZERO, TEXT).is_some());
     }
 
     #[test]
