@@ -1,5 +1,5 @@
-//! What the HTTP port parses with our own code: credentials, the JSON of the gateway, and the filters of searches. The
-//! first byte chooses the parser.
+//! What the HTTP port parses with our own code: credentials, the JSON of the gateway and of its streams, and the filters and
+//! columns of searches. The first byte chooses the parser.
 //!
 //! The files of `ottla-http-api` are included by their paths, because that crate would bring the whole broker into the build.
 
@@ -42,14 +42,18 @@ use json_slices::JsonSlice;
 use libfuzzer_sys::fuzz_target;
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
+use ottla_record_formats::filter::{FilterExpression, RecordColumns};
+use ottla_record_formats::json_stream::JsonSplitter;
 use ottla_record_formats::{
     DecodeError, DecodedRecord, FoundSchema, RecordFilter, RecordFormats, RecordPart, SchemaName,
     SchemaSource,
 };
+use ottla_schema::{JsonNumbers, compact_json, plain_length};
 use ottla_security::http_basic::read_basic_login;
 use ottla_security::oauth::{AccessToken, BearerMessage, SigningKeys, TokenRules};
 use ottla_security::secret::Secret;
 use ottla_security::session_token::SessionClaims;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 /// Nobody has the private keys.
@@ -93,6 +97,53 @@ fn gateway_json(text: &str) {
     }
 }
 
+/// Each value with its line.
+fn split_stream(text: &str, chunk_bytes: usize) -> Vec<(bytes::Bytes, u64)> {
+    let (mut splitter, mut values) = (JsonSplitter::default(), Vec::new());
+    for chunk in text.as_bytes().chunks(chunk_bytes) {
+        splitter.push(chunk);
+        while let Some(value) = splitter.next_value(|it| it.is_ascii_whitespace()) {
+            values.push((value, splitter.line()));
+        }
+    }
+    values
+}
+
+fn json_stream(text: &str) {
+    let values = split_stream(text, usize::MAX);
+    assert_eq!(split_stream(text, 1 + text.len() % 7), values);
+    let mut stream = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    let (mut values, mut start) = (values.into_iter(), 0);
+    while let Some(Ok(_)) = stream.next() {
+        let expected = text[start..stream.byte_offset()].trim_ascii_start();
+        // The splitter ends any other value only at a separator.
+        if !expected.starts_with(['{', '[', '"']) {
+            break;
+        }
+        assert_eq!(values.next().expect("the value is complete").0, expected);
+        start = stream.byte_offset();
+    }
+}
+
+/// The scanners that skip strings eight bytes at a time.
+fn json_strings(text: &str) {
+    let bytes = text.as_bytes();
+    for also in [None, bytes.last().copied()] {
+        let is_plain = |it: &&u8| !matches!(it, b'"' | b'\\' | ..0x20) && Some(**it) != also;
+        assert_eq!(
+            plain_length(bytes, also),
+            bytes.iter().take_while(is_plain).count()
+        );
+    }
+    let _ = (
+        JsonNumbers::of(bytes),
+        JsonNumbers::has_digits(bytes, "1.5"),
+    );
+    if let (Ok(compact), Ok(value)) = (compact_json(bytes), serde_json::from_str::<Value>(text)) {
+        assert_eq!(serde_json::from_str(&compact).ok(), Some(value));
+    }
+}
+
 fn credentials(text: &str) {
     let _ = (
         read_basic_login(text.as_bytes()),
@@ -109,6 +160,12 @@ fn credentials(text: &str) {
     let (token, now) = (Secret::new(text), Duration::from_secs(1000));
     assert!(AccessToken::verify(&token, &KEYS, &rules, now).is_err());
     let _ = AccessToken::read_unsigned(&token, &rules, now);
+    let rules = TokenRules {
+        subject_claim: "email".to_owned(),
+        groups_claim: Some("groups".to_owned()),
+        ..rules
+    };
+    let _ = AccessToken::read_unsigned(&token, &rules, now);
 }
 
 struct NoSchemas;
@@ -121,9 +178,6 @@ impl SchemaSource for NoSchemas {
 
 fn condition(text: &str) {
     let (condition, json) = text.split_once('\n').unwrap_or((text, "null"));
-    let Ok(expression) = condition.parse() else {
-        return;
-    };
     let record = Record {
         offset: Offset::ZERO,
         timestamp: 0,
@@ -132,7 +186,15 @@ fn condition(text: &str) {
         headers: Vec::new(),
     };
     let decoded = DecodedRecord::new(("t", 0), &record, RecordFormats::default(), &NoSchemas);
-    let _ = RecordFilter::new(None, None, [], Some(expression)).matches(&decoded);
+    let [stored, new] = [false, true].map(|is_new| {
+        let expression = FilterExpression::parse(condition, is_new).ok()?;
+        Some(RecordFilter::new(None, None, [], Some(expression)).matches(&decoded))
+    });
+    // A filter that has been accepted must keep its meaning when it is stored.
+    assert!(new.is_none() || new == stored);
+    if let Ok(columns) = condition.parse::<RecordColumns>() {
+        assert_eq!(columns.cells(&decoded, 100).len(), columns.headings().len());
+    }
 }
 
 fuzz_target!(|input: &[u8]| {
@@ -142,5 +204,12 @@ fuzz_target!(|input: &[u8]| {
     else {
         return;
     };
-    [gateway_json, credentials, condition][usize::from(choice % 3)](text);
+    let parsers = [
+        gateway_json,
+        credentials,
+        condition,
+        json_stream,
+        json_strings,
+    ];
+    parsers[usize::from(*choice) % parsers.len()](text);
 });

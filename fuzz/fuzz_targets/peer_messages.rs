@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use ottla_protocol::extensions::lookup::LookupRequest;
+use ottla_protocol::extensions::lookup::{KEYS_MAX, LookupKind, LookupRequest, pack_keys};
 use ottla_protocol::records::Batches;
 use ottla_replication::fuzzing::decode_as_each_message;
 use ottla_storage::codec::encode_envelope;
@@ -15,11 +15,23 @@ const VOTE_BYTES: usize = 9;
 /// A vote and two log IDs.
 const APPEND_HEAD_BYTES: usize = VOTE_BYTES + 2 * 13;
 
+fn lookup(mut request: LookupRequest) {
+    assert_eq!(
+        LookupRequest::decode(request.encode()).as_ref(),
+        Some(&request)
+    );
+    if let Some(keys) = request.keys().filter(|_| request.kind == LookupKind::Many) {
+        assert!(keys.len() <= KEYS_MAX);
+        request.key = pack_keys(&keys);
+        assert_eq!(request.keys(), Some(keys));
+    }
+}
+
 fuzz_target!(|input: &[u8]| {
     let bytes = Bytes::copy_from_slice(input);
     decode_as_each_message(&bytes);
     if let Some(request) = LookupRequest::decode(bytes.clone()) {
-        assert_eq!(LookupRequest::decode(request.encode()), Some(request));
+        lookup(request);
     }
     if let Some(head) = input.get(..APPEND_HEAD_BYTES) {
         let mut request = head.to_vec();

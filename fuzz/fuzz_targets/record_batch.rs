@@ -51,6 +51,22 @@ fn check_and_iterate(records: Bytes, rules: &CheckRules) {
     let records = batch.records(LIMIT_BYTES).expect("it was checked");
     let offsets = records.map(|read| offset_of(&read).expect("it was checked").0);
     assert!(offsets.eq(0..i64::from(count)));
+    compact(&batch);
+}
+
+/// Compaction copies the records that it keeps without decoding them.
+fn compact(batch: &Batch) {
+    let all = |it: &Batch| Result::<Vec<Record>, _>::from_iter(it.records(LIMIT_BYTES)?);
+    let kept = batch.retain(LIMIT_BYTES, None, |index, _| index % 2 == 1);
+    if let (Ok(records), Ok(kept)) = (all(batch), kept) {
+        let expected = Vec::from_iter(records.into_iter().skip(1).step_by(2));
+        // A difference of timestamps that overflows wraps when it is written, and saturates when it is read.
+        let fits = |it: &Record| it.timestamp.checked_sub(expected[0].timestamp).is_some();
+        let found = all(&kept).expect("it has just been written");
+        if expected.iter().all(fits) {
+            assert_eq!(found, expected);
+        }
+    }
 }
 
 fn offset_of(read: &Result<Record, CompressionError>) -> Option<Offset> {

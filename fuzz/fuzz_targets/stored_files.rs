@@ -1,4 +1,5 @@
-//! What Ottla reads from an object store or from a backup file. The first byte chooses the format, and checksums are added.
+//! What Ottla reads from an object store, a backup file or the write-ahead log. The first byte chooses the format, and checksums
+//! are added.
 //!
 //! The files of `ottla-cli` are included by their paths, because that crate would bring the whole broker into the build.
 
@@ -46,7 +47,10 @@ mod topic_configs {
     pub type ConfigValues = std::collections::BTreeMap<String, String>;
 }
 
-use bytes::{BufMut, BytesMut};
+#[path = "stored_files/wal.rs"]
+mod wal;
+
+use bytes::{Buf, BufMut, BytesMut};
 use libfuzzer_sys::fuzz_target;
 use ottla_client::text::quantities;
 use ottla_iceberg::manifest_list::read_list;
@@ -54,6 +58,7 @@ use ottla_iceberg::metadata::TableMetadata;
 use ottla_storage::SegmentSnapshot;
 use ottla_storage::codec::{encode_envelope, put_bytes};
 use ottla_tiering::backup::BackupManifest;
+use ottla_tiering::layout::{StoredName, segment_key};
 use ottla_tiering::object::ObjectIndex;
 
 /// A partition's manifest in the store. The first byte is its version.
@@ -62,14 +67,31 @@ fn segment_snapshot(input: &[u8]) -> bytes::Bytes {
     encode_envelope(*b"OTLB", (*version).into(), body)
 }
 
-/// The fields of a manifest without kept numbers take 46 bytes. A segment snapshot follows them here.
-fn store_backup(input: &[u8]) {
+/// The snapshot of the tiered segments comes first, after its length as a uint16. It is empty for version 1. The fields of a
+/// manifest without kept numbers follow, which take 46 bytes, and then its own snapshot.
+fn store_backup(mut input: &[u8]) {
+    let length = input.try_get_u16().unwrap_or(0);
+    let (tiered, input) = input.split_at(input.len().min(length.into()));
     let (fields, snapshot) = input.split_at(input.len().min(46));
-    let mut body = BytesMut::new();
+    let (mut body, mut version) = (BytesMut::new(), 1);
     put_bytes(&mut body, &segment_snapshot(snapshot));
     body.put_slice(fields);
-    if let Ok(manifest) = BackupManifest::decode(&encode_envelope(*b"OTBM", 1, &body)) {
-        let _ = manifest.size_bytes();
+    if !tiered.is_empty() {
+        put_bytes(&mut body, &segment_snapshot(tiered));
+        version = 2;
+    }
+    if let Ok(manifest) = BackupManifest::decode(&encode_envelope(*b"OTBM", version, &body)) {
+        let _ = (manifest.size_bytes(), manifest.tiered_segments());
+        let tiered_end = manifest.tiered.map(|it| it.next_offset);
+        assert_eq!(tiered_end, (version == 2).then_some(manifest.start));
+    }
+}
+
+fn object_name(input: &[u8]) {
+    let parse = |name: &str| StoredName::parse(Default::default(), name);
+    if let Some(StoredName::Segment(object)) = parse(&String::from_utf8_lossy(input)) {
+        let again = segment_key(object, 0).rsplit('/').next().and_then(parse);
+        assert_eq!(again, Some(StoredName::Segment(object)));
     }
 }
 
@@ -101,7 +123,7 @@ fuzz_target!(|input: &[u8]| {
     let Some((choice, rest)) = input.split_first() else {
         return;
     };
-    match choice % 6 {
+    match choice % 8 {
         0 => {
             if let Ok(snapshot) = SegmentSnapshot::decode(&segment_snapshot(rest)) {
                 assert!(SegmentSnapshot::decode(&snapshot.encode()).is_ok());
@@ -111,6 +133,8 @@ fuzz_target!(|input: &[u8]| {
         2 => store_backup(rest),
         3 => backup_file(rest),
         4 => drop(read_list(rest)),
+        6 => object_name(rest),
+        7 => wal::write_and_read(rest),
         _ => {
             if let Ok(table) = TableMetadata::parse(rest) {
                 let _ = (

@@ -65,6 +65,8 @@ pub use remote_list::{
 pub use runs::{DRAFT_BYTES_MAX, DueCursor, RunDraft};
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
+#[cfg(feature = "fuzzing")]
+pub use wal::fuzzing;
 pub use wal::{WAL_ROUNDS_MAX, WalOptions, WalStats};
 pub use write_path::submit_together;
 

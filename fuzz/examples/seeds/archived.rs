@@ -3,10 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
+use ottla_metadata::record::{self, MetadataRecord};
+use ottla_protocol::Offset;
+use ottla_protocol::extensions::recovery::BackupContinuation;
 use ottla_protocol::records::Batches;
+use ottla_storage::SegmentSnapshot;
 
-const ARCHIVES: [&str; 2] = ["release-0.2.0", "format-10"];
+const ARCHIVES: [&str; 3] = ["release-0.2.0", "release-0.3.0", "format-10"];
 /// Larger inputs are slow to run and to change.
 const SEED_BYTES_MAX: usize = 8 << 10;
 /// The bytes of an envelope before its body: magic, version and checksum.
@@ -73,6 +78,7 @@ pub fn peer_messages() -> io::Result<Vec<Vec<u8>>> {
         b"\x01\0\0\0\x01\0\0\0\0\0\0\0\0",
     );
     let mut seeds = vec![[&vote[..], id, b"\0"].concat()];
+    seeds.extend(crate::written::peer_messages());
     for (path, file) in files()? {
         seeds.extend(snapshot(&file).map(|it| [&vote[..], &it].concat()));
         if path.ends_with(".log") {
@@ -81,6 +87,19 @@ pub fn peer_messages() -> io::Result<Vec<Vec<u8>>> {
         }
     }
     Ok(distinct(seeds))
+}
+
+/// A partition's record with a field that no release has written yet.
+fn with_continuation(value: &[u8]) -> Option<Vec<u8>> {
+    let Ok(MetadataRecord::Partition(mut partition)) = record::decode(value) else {
+        return None;
+    };
+    partition.state.continuation = Some(Arc::new(BackupContinuation {
+        manifest: 3,
+        end_offset: Offset(100),
+    }));
+    let is_first = partition.partition == 0;
+    is_first.then(|| record::encode(&MetadataRecord::Partition(partition)).to_vec())
 }
 
 pub fn internal_records() -> io::Result<Vec<Vec<u8>>> {
@@ -102,6 +121,12 @@ pub fn internal_records() -> io::Result<Vec<Vec<u8>>> {
             .filter_map(|it| it.records(1 << 20).ok())
             .flat_map(|it| it.map_while(Result::ok));
         let fields = Vec::from_iter(records.map(|it| {
+            let continued = it
+                .value
+                .as_deref()
+                .filter(|_| choice == 0)
+                .and_then(with_continuation);
+            seeds.extend(continued.map(|it| [vec![0], field(&it)].concat()));
             [it.key, it.value]
                 .iter()
                 .flatten()
@@ -116,14 +141,36 @@ pub fn internal_records() -> io::Result<Vec<Vec<u8>>> {
     Ok(distinct(seeds))
 }
 
+/// The snapshot of a backup without objects, which continues the tiered segments in this file.
+fn outline_after(file: &[u8]) -> Option<Vec<u8>> {
+    let end = SegmentSnapshot::decode(file).ok()?.next_offset;
+    let outline = SegmentSnapshot {
+        log_start_offset: end,
+        next_offset: end,
+        ..SegmentSnapshot::default()
+    };
+    snapshot(&outline.encode())
+}
+
+/// The metadata of a table as a catalog returns it after the creation.
+fn unnumbered(file: &[u8]) -> Option<Vec<u8>> {
+    let mut table: serde_json::Value = serde_json::from_slice(file).ok()?;
+    table["properties"]["ottla.columns"] = "new".into();
+    Some(table.to_string().into())
+}
+
 pub fn stored_files() -> io::Result<Vec<Vec<u8>>> {
-    let mut seeds = Vec::new();
+    let mut seeds = crate::written::stored_files();
     for (path, file) in files()? {
         let mut add =
             |choice: u8, parts: &[&[u8]]| seeds.push([vec![choice], parts.concat()].concat());
         if let Some(snapshot) = snapshot(&file) {
             add(0, &[&snapshot]);
-            add(2, &[&[0; 46], &snapshot]);
+            add(2, &[&[0; 48], &snapshot]);
+            if let Some(outline) = outline_after(&file) {
+                let length = (snapshot.len() as u16).to_be_bytes();
+                add(2, &[&length, &snapshot, &[0; 46], &outline]);
+            }
         } else if path.ends_with(".segment") {
             let index = file.windows(4).rposition(|it| it == b"OTRS");
             add(1, &[index.map_or(&[], |it| &file[it + ENVELOPE_BYTES..])]);
@@ -140,6 +187,7 @@ pub fn stored_files() -> io::Result<Vec<Vec<u8>>> {
             add(4, &[&file]);
         } else if path.ends_with(".metadata.json") {
             add(5, &[&file]);
+            add(5, &[&unnumbered(&file).unwrap_or_default()]);
         }
     }
     Ok(distinct(seeds))

@@ -105,6 +105,8 @@ fn batches() -> std::io::Result<Vec<Vec<u8>>> {
                 &[("a", Some(b"b")), ("a", None)],
             );
             builder.push(1_700_000_000_001, None, None, &[]);
+            builder.push(1_700_000_000_005, Some(b"k"), None, &[]);
+            builder.push(1_700_000_000_003, Some(b"k"), Some(b"v"), &[("b", None)]);
             seeds.push([&[choice], &builder.build()?.to_bytes()[..]].concat());
         }
     }

@@ -5,6 +5,7 @@
 mod der_parts;
 
 use der_parts::{INTEGER, OCTET_STRING, SEQUENCE, encode, field};
+use ottla_schema::{Schema, SchemaType};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
@@ -74,14 +75,48 @@ pub fn http_inputs() -> Vec<Vec<u8>> {
         "\x01{\"keys\": [{\"kty\": \"RSA\", \"n\": \"AAEC+/8=\", \"e\": \"AQAB\"}]}",
         "\x02$.items[*].price > 10\n{\"items\": [{\"price\": 11}]}",
         "\x02$['a b'][0] != \"x\"\n{\"a b\": [\"y\"]}",
+        "\x02@value_message == a or not (.n > 1,000 and @key | startswith('k'))\n{\"n\": 2}",
+        "\x02.a[0], @key_message, @offset\n{\"a\": [1]}",
+        "\x03{\"a\": [\"}\\\"\", {}]}\r\n[[1], {}]\"b\\\\\" 12 {\"c\n{}",
+        "\x04{\"a long name\": [\"with \\\" and \\\\\", -1.50e0, true]}",
+        "\x01eyJhbGciOiJub25lIn0.eyJleHAiOjk5OTksImVtYWlsIjoiYSIsImVtYWlsX3ZlcmlmaWVkIjp0cnVlLCJoYXNncm91cHMiOmZhbHNlLCJfY2xhaW1fbmFtZXMiOnsiZ3JvdXAiOiJzIn19.",
     ];
     seeds.map(|it| it.as_bytes().to_vec()).into()
+}
+
+pub fn peer_messages() -> Vec<Vec<u8>> {
+    let status = br#"{"version":1,"has_controller":true,"metadata_offset":5,"is_out_of_touch":false,"is_stopping":false,"reaches":[1,2]}"#;
+    vec![
+        [&[0xff; 20], &status[..]].concat(),
+        br#"{"accepts_bundles":true,"accepts_pieces":true,"frame_bytes_max":1024,"relay_to":2}"#
+            .to_vec(),
+        // Two pieces, and a lookup of two keys.
+        b"\x0b\x03\0\0\0\x03\0\0\0\0ab\x0a\x03\0\0\0\x03\0\0\0\x02c".to_vec(),
+        [&[3], &[0; 13][..], b"\0\0\0\x01b\0\0\0\x01a"].concat(),
+    ]
+}
+
+/// Names of objects, and write-ahead logs.
+pub fn stored_files() -> Vec<Vec<u8>> {
+    let names = [
+        "5-2-0000abcd.segment",
+        "7.manifest.deleted-99",
+        "7.restored#1",
+    ];
+    let mut seeds = Vec::from(names.map(|it| [&[6], it.as_bytes()].concat()));
+    let record = [&[0, 0xff], &[2; 48][..], b"\0\0\0\x01a"].concat();
+    for first in [0, 10, u64::MAX - 3] {
+        for rounds in [&[0, 2, 0, 4][..], &[0, 1, 0x12, 0x20], &[1, 0], &record] {
+            seeds.push([&[7], &first.to_be_bytes()[..], rounds].concat());
+        }
+    }
+    seeds
 }
 
 pub fn schemas() -> Vec<Vec<u8>> {
     // One seed for each operation of the target.
     let seed = |language: u8, schema: &str, record: &[u8]| {
-        let inputs = [b"", b"", b"", schema.as_bytes(), record];
+        let inputs = [b"", b"", b"", schema.as_bytes(), record, record, record];
         let choices = (language..).step_by(3);
         let seeds = inputs.into_iter().zip(choices);
         Vec::from_iter(seeds.map(|(input, it)| [&[it], schema.as_bytes(), &[0], input].concat()))
@@ -112,8 +147,16 @@ pub fn schemas() -> Vec<Vec<u8>> {
     ] {
         seeds.extend(PROTOBUF_SCHEMAS.map(|schema| seed(2, schema, record)));
     }
+    seeds.push(seed(0, AVRO_UNION, b"\x02\x02a\x04\x02"));
+    for text in PROTOBUF_SCHEMAS {
+        let schema = Schema::parse(SchemaType::Protobuf, text, &[]).ok();
+        let descriptor = schema.and_then(|it| it.formatted_text("serialized"));
+        seeds.extend(descriptor.map(|it| seed(2, &it, b"\0\x0a\x01a")));
+    }
     seeds.concat()
 }
+
+const AVRO_UNION: &str = r#"["null",{"type":"record","name":"a.A","fields":[{"name":"s","type":"string"},{"name":"u","type":["a.A","string","long",{"type":"map","values":"int"},{"type":"record","name":"B","fields":[]}]}]}]"#;
 
 const JSON_SCHEMAS: [&str; 3] = [
     r#"{"type":"object","properties":{"a":{"type":"string","pattern":"^a.c$","maxLength":5},"b":{"type":"array","items":{"minimum":1,"multipleOf":0.5},"uniqueItems":true}},"required":["a"],"additionalProperties":false}"#,

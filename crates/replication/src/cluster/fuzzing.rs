@@ -5,6 +5,7 @@ use ottla_protocol::NodeId;
 
 use super::heartbeat;
 use super::replica_conditions::decode_report;
+use super::status::BrokerStatus;
 
 pub(crate) fn decode(bytes: &Bytes) {
     if let Some(update) = heartbeat::decode(bytes.clone(), NodeId(1)) {
@@ -12,5 +13,7 @@ pub(crate) fn decode(bytes: &Bytes) {
     }
     let _ = heartbeat::decode_response(bytes.clone());
     let _ = decode_report(bytes);
-    let _ = super::status::BrokerStatus::decode(bytes);
+    if let Some(status) = BrokerStatus::decode(bytes) {
+        assert_eq!(BrokerStatus::decode(&status.encode()), Some(status));
+    }
 }

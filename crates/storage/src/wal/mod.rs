@@ -18,6 +18,8 @@
 pub(crate) mod checkpoint;
 pub(crate) mod files;
 mod format;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod overlap;
 mod queue;
 pub(crate) mod replay;
