@@ -27,6 +27,8 @@ fn main() -> std::io::Result<()> {
         "peer_messages" => archived::peer_messages()?,
         "internal_records" => archived::internal_records()?,
         "stored_files" => archived::stored_files()?,
+        "settings" => written::settings(),
+        "jobs" => written::jobs(),
         _ => return Err(std::io::Error::other("which target?")),
     };
     let directory = Path::new("corpus").join(target);

@@ -5,6 +5,8 @@
 mod der_parts;
 
 use der_parts::{INTEGER, OCTET_STRING, SEQUENCE, encode, field};
+use ottla_job_rules::function::frames::{FunctionResult, ResultPart, WorkerBatch, outcomes_frame};
+use ottla_job_rules::function::state::PreviousState;
 use ottla_schema::{Schema, SchemaType};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -111,6 +113,60 @@ pub fn stored_files() -> Vec<Vec<u8>> {
         }
     }
     seeds
+}
+
+pub fn settings() -> Vec<Vec<u8>> {
+    let seeds: &[&[u8]] = &[
+        b"\0\xef\xbb\xbfa=\xc3\xa4\r\nb=\xe4",
+        b"\0\xff\xfea\0\n\0\x3d\xd8\0\xde",
+        b"\0\xfe\xff\0a\0\r\0\0",
+        b"\x01SSL://a.example:9093, [fe80::1%eth0]:1,b",
+        b"\x0110.1.2.3/8",
+        b"\x012001:db8::1/64",
+        b"\x02compact, delete",
+        b"\x02user:ann",
+        b"\x02AAAAAAAAAAAAAAAAAAAAAQ",
+        b"\x02audience=a%20b&client%5Fsecret=c",
+        b"\x02a.glue.cn-north-1.vpce.amazonaws.com.cn",
+        b"\x020:15:disk, 1:7:compaction",
+        b"\x023,6, 24",
+        b"\x03ottla.function.topic=a\nottla.function.to=b\nottla.function.jq=.\nottla.function.stateful=true\n\
+          ottla.function.state.retention.ms=1000\nottla.job.keys=not-crc32,schema-7",
+        b"\x03ottla.push.topic=a\nottla.push.url=u\nerrors.deadletterqueue.topic.name=d\nottla.push.oauth.token.url=t\n\
+          ottla.push.oauth.client.id=c\nottla.push.oauth.parameters=a=b",
+        b"\x03bootstrap.servers=a:1\ntopics=__a.*,*b\nexclude.topics=c*\nschemas=true",
+        b"\x03made.switchover.claim={\"number\":1,\"random\":2}\n\
+          made.switchover.part={\"id\":{\"number\":1,\"random\":2},\"step\":\"closing\",\"topics\":[\"a*\"]}",
+    ];
+    seeds.iter().map(|it| it.to_vec()).collect()
+}
+
+pub fn jobs() -> Vec<Vec<u8>> {
+    let result = |key, value| FunctionResult {
+        topic: Some("t".to_owned()),
+        timestamp: 5,
+        key,
+        value,
+        headers: Some(Vec::new()),
+    };
+    let results = vec![
+        result(ResultPart::Equal, ResultPart::Json("{}".into())),
+        result(ResultPart::Raw("k".into()), ResultPart::Null),
+    ];
+    let outcomes = outcomes_frame(&[Ok(results), Err("why".to_owned())]);
+    let previous = [
+        PreviousState::Given(Some("1".into())),
+        PreviousState::After(0),
+    ];
+    let batch = WorkerBatch::frame(("t", 0), &[], &previous);
+    vec![
+        b"\0\0\0\0\0\0\0\0\x141 id 7:0 0:900:4 10:800:12 state=20:0:8:false".to_vec(),
+        b"\0\0\0\0\0\0\0\0\x051 id 7:0 0:900:4 10:800:12".to_vec(),
+        b"\x0112:0000abcd".to_vec(),
+        b"\x0112:0000abcd:00000001:1700000000000:0:job".to_vec(),
+        [&[2], &outcomes[4..]].concat(),
+        [&[3], &batch[4..]].concat(),
+    ]
 }
 
 pub fn schemas() -> Vec<Vec<u8>> {

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use crate::releases::{LATEST_RELEASE, RELEASES};
 
-pub(crate) const FUZZ_TARGETS: [&str; 14] = [
+pub(crate) const FUZZ_TARGETS: [&str; 16] = [
     "frame_and_header",
     "request_body",
     "record_batch",
@@ -19,6 +19,8 @@ pub(crate) const FUZZ_TARGETS: [&str; 14] = [
     "peer_messages",
     "internal_records",
     "stored_files",
+    "settings",
+    "jobs",
 ];
 
 /// The faults that the chaos test can inject.
