@@ -264,6 +264,7 @@ fn a_waiting_topic_in_front_repeats_no_record_after_a_failover() {
     west.link_to(&east, "");
     east.link_to(&west, "--primary");
     west.expect_state("ann", "2");
+    west.wait_for("job list", "forward.later");
     write_delayed(&east, 10);
     west.expect_state("ann", "22");
     west.wait_until_caught_up();
