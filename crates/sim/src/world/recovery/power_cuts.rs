@@ -36,6 +36,21 @@ fn cut_all_power(site: &mut Site, hosts: Vec<String>) -> Outcome {
         }
         site.wait_for_writes()?;
     }
+    // On slow disks, rounds of the write-ahead log overlap, and a later one can end first.
+    let set_slowness = |site: &Site, factor| {
+        let conditions = hosts
+            .iter()
+            .map(|it| site.installation(it).handle.conditions);
+        conditions.for_each(|it| it.set_slowness(factor));
+    };
+    for _ in 0..6 {
+        set_slowness(site, 20);
+        site.pause(500, 1_000)?;
+        hosts.iter().for_each(|host| site.cut_power(host));
+        set_slowness(site, 1);
+        hosts.iter().for_each(|host| site.start(host));
+        site.wait_for_writes()?;
+    }
     Ok(())
 }
 
