@@ -258,7 +258,7 @@ fn write_delayed(site: &Site, value: u32) {
 fn a_waiting_topic_in_front_repeats_no_record_after_a_failover() {
     let ((mut primary, east), (_standby, west)) = (start(settings()), start(settings()));
     east.run("topic create in -p 3");
-    east.run("topic create later -c ottla.forward.to=in");
+    east.run("topic create later -p 1 -c ottla.forward.to=in");
     east.create_stateful(SUM, "");
     write_delayed(&east, 1);
     west.link_to(&east, "");
@@ -271,6 +271,7 @@ fn a_waiting_topic_in_front_repeats_no_record_after_a_failover() {
     primary.kill();
     west.run("link failover dr --yes --accept-differences");
     // The link may have copied the last position too, and the test must not depend on that.
+    west.run("job pause forward.later");
     west.run("group reset-offsets ottla.job.forward.later --topic later --to 5 --execute");
     west.run("job resume forward.later");
     west.run("job resume f");
