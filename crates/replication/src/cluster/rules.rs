@@ -182,11 +182,9 @@ impl Situation<'_> {
     fn decide_as_leader(&self, own: &Leading<'_>, memory: &mut Memory, now: Duration) -> Decision {
         let own_fitness = (self.fitness)(self.me);
         // A leader on a stalled disk stays if it cannot be replaced. It serves what is in memory, and continues with its disk.
-        let is_replaced =
-            own_fitness == Fitness::Stalled && self.others_can_elect(Fitness::can_vote);
-        if is_replaced && PlantedBug::StalledLeaderAnnounces.is_active() {
-            return Decision::Lead;
-        }
+        let is_replaced = own_fitness == Fitness::Stalled
+            && self.others_can_elect(Fitness::can_vote)
+            && !PlantedBug::StalledLeaderAnnounces.is_active();
         if own_fitness == Fitness::Failed || is_replaced {
             return Decision::Withdraw;
         }
