@@ -164,6 +164,7 @@ impl Instance {
             let (image, mark) = (broker.metadata_cache.current(), before.lowest_mark());
             writer_for(self, &image, &target.name, None, now_ms.max(mark.due_ms))
         });
+        // Without stamps, the partitions do not matter, so one record stands for all.
         let routed = if writer.is_some() { usize::MAX } else { 1 };
         for record in step.records.iter().take(routed) {
             let number = routes.partition_in(target, record);
