@@ -34,7 +34,7 @@ pub struct RecoveryHistory {
     pub readable: Option<BTreeSet<RecordValue>>,
     /// The records in the logs that brokers have saved before a truncation.
     pub saved: BTreeSet<RecordValue>,
-    /// The longest time without an acknowledgement while one disk was bad.
+    /// The time from the stall of a disk until other brokers had taken its partitions and acknowledged records.
     pub wait_with_bad_disk: Option<Duration>,
 }
 

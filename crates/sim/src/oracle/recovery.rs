@@ -74,9 +74,7 @@ pub(super) fn progress_with_one_bad_disk(history: &RunHistory) -> Vec<String> {
         .recovery
         .wait_with_bad_disk
         .filter(|it| *it > WAIT_WITH_BAD_DISK_MAX);
-    Vec::from_iter(
-        wait.map(|it| format!("a partition acknowledged nothing for {} s", it.as_secs())),
-    )
+    Vec::from_iter(wait.map(|it| format!("another broker took over only after {} s", it.as_secs())))
 }
 
 fn started_on(history: &RecoveryHistory, directory: DirectoryKind) -> Vec<String> {

@@ -169,6 +169,21 @@ pub(super) async fn wait_until_settled(observed: Observed, voters: usize) {
     }
 }
 
+/// Waits until each partition has a leader other than this broker.
+pub(super) async fn wait_until_replaced(observed: Observed, broker: NodeId) {
+    loop {
+        let topic = connect(&observed).await.admin().describe_topic(TOPIC).await;
+        let mut leaders = topic
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .map(|it| it.leader);
+        if topic.is_ok() && leaders.all(|it| it.is_some_and(|it| it != broker)) {
+            return;
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
+
 /// Repeats `ottla recover majority` until it succeeds.
 pub(super) async fn recover(survivor: Config, lost: Vec<NodeId>) {
     while let Err(reason) = recover_majority(&survivor, lost.clone(), true).await {

@@ -269,13 +269,20 @@ fn lose_newer_replica(site: &mut Site, hosts: Vec<String>) -> Outcome {
     Ok(())
 }
 
-/// The writes and syncs of a broker stop returning, while its network still works.
+/// The writes and syncs of a broker stop returning, while its network still works. Its followers acknowledge records for as
+/// long as it has memory for them, so the test is that other brokers take its partitions.
 fn stall_disk(site: &mut Site, hosts: Vec<String>) -> Outcome {
     let conditions = site.installation(&hosts[0]).handle.conditions;
     tracing::info!(host = hosts[0], "Operator: the disk stalls");
     site.fault_count += 1;
     conditions.set_stopped(true);
-    let (began, next) = (site.sim.elapsed(), site.observed.lock().next_value);
+    let began = site.sim.elapsed();
+    let stalled = NodeId(site.installation(&hosts[0]).broker);
+    site.run(
+        "the broker with the stalled disk leads no partition",
+        clients::wait_until_replaced(Arc::clone(&site.observed), stalled),
+    )?;
+    let next = site.observed.lock().next_value;
     site.wait_until("time passes", |site| {
         site.observed.lock().has_progressed_since(next)
             || site.sim.elapsed() > began + Duration::from_secs(30)

@@ -83,7 +83,8 @@ fn damage_wal(site: &mut Site, hosts: Vec<String>) -> Outcome {
 /// in the same file is then taken by a record that is too large for the write-ahead log, and the broker loses power.
 fn cut_power_after_truncation(site: &mut Site, hosts: Vec<String>) -> Outcome {
     const TOPIC: &str = "truncated";
-    const LARGE_BYTES: usize = 20_000;
+    // The backlog of a log has to exceed 192 KiB.
+    const LARGE_BYTES: usize = 200_000;
     let (host, others) = (hosts[0].as_str(), &hosts[1..]);
     let observed = Arc::clone(&site.observed);
     let replicas = hosts
