@@ -4,11 +4,11 @@ use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::consumer::{ConsumerError, FetchOutcome};
+use ottla_client::consumer::{ConsumerError, FetchOutcome, FetchedRecords};
 use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, TopicPartition};
 use ottla_platform::work::blocking;
-use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
+use ottla_protocol::{NodeId, Offset};
 
 use crate::failure::JobError;
 use crate::instance::Instance;
@@ -58,29 +58,17 @@ impl RecordReader<'_> {
         mut folded: T,
         add: impl Fn(T, Record) -> ControlFlow<T, T> + Clone + Send + 'static,
     ) -> Result<T, JobError> {
-        let config = ConsumerConfig {
-            isolation: IsolationLevel::ReadCommitted,
-            partition_bytes_max: FETCH_BYTES,
-            max_wait: Duration::from_secs(1),
-            ..ConsumerConfig::default()
-        };
         let runner = &self.job.runner;
         while !offsets.is_empty() {
             let fetching = async |client: &Client| {
                 client.topic(&partition.topic, IfMissing::Fail).await?;
                 let leader = client.view().leader(&partition.topic, partition.partition);
-                let mut fetched = client
-                    .fetch_once(leader, &config, vec![(partition.clone(), offsets.start)])
-                    .await;
-                match fetched.pop().map(|it| it.outcome) {
-                    Some(FetchOutcome::Records(records)) if records.next_offset > offsets.start => {
-                        Ok(records)
-                    }
-                    Some(FetchOutcome::Failed(error)) => {
-                        Err(JobError::unreadable(partition, &error))
-                    }
-                    _ => Err(JobError::NoRecords(partition.clone(), offsets.start)),
-                }
+                let fetched =
+                    fetch_committed(client, leader, (partition, offsets.start), FETCH_BYTES)
+                        .await?;
+                (fetched.next_offset > offsets.start)
+                    .then_some(fetched)
+                    .ok_or_else(|| JobError::NoRecords(partition.clone(), offsets.start))
             };
             let fetched = Box::pin(runner.clients.with(self.principal, fetching)).await?;
             let records = fetched.records_with(&runner.broker.fetches.readers);
@@ -109,5 +97,27 @@ impl RecordReader<'_> {
             offsets.start = fetched.next_offset;
         }
         Ok(folded)
+    }
+}
+
+/// A job fetches as a client does, so that permissions, quotas and the object store work as they do for a consumer.
+pub(crate) async fn fetch_committed(
+    client: &Client,
+    leader: Option<NodeId>,
+    (partition, from): (&TopicPartition, Offset),
+    bytes_max: i32,
+) -> Result<FetchedRecords, JobError> {
+    let config = ConsumerConfig {
+        isolation: IsolationLevel::ReadCommitted,
+        partition_bytes_max: bytes_max,
+        max_wait: Duration::from_secs(3),
+        ..ConsumerConfig::default()
+    };
+    let wanted = vec![(partition.clone(), from)];
+    let mut fetched = client.fetch_once(leader, &config, wanted).await;
+    match fetched.pop().map(|it| it.outcome) {
+        Some(FetchOutcome::Records(records)) => Ok(records),
+        Some(FetchOutcome::Failed(error)) => Err(JobError::unreadable(partition, &error)),
+        _ => Err(JobError::NoRecords(partition.clone(), from)),
     }
 }

@@ -421,6 +421,7 @@ fn other_jobs_feed_a_stateful_function_and_read_its_states() {
     broker.expect_values("counts", &["1", "2"]);
 
     site.expect_error("function rebuild f --yes", "--accept-repeats");
+    site.expect_error("job resume f --accept-repeats", "does not apply to job f");
 
     // A clone is an ordinary topic, with the states of its moment.
     site.run("topic clone sums earlier");

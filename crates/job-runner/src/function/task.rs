@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::consumer::{FetchOutcome, FetchedRecords};
+use ottla_client::IfMissing;
+use ottla_client::consumer::FetchedRecords;
 use ottla_client::transaction::TransactionalProducer;
-use ottla_client::{ConsumerConfig, IfMissing, IsolationLevel};
 use ottla_job_rules::function::batches::FunctionOutput;
 use ottla_job_rules::function::failures::FailureStreak;
 use ottla_job_rules::output::codec_for_copies;
@@ -38,6 +38,7 @@ use crate::ancestors::AncestorWait;
 use crate::defined::{DefinedSettings, job_input, with_schemas};
 use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
+use crate::reading::fetch_committed;
 use crate::repeats::{EarlierResults, ResultOrder};
 use crate::service::POLL_INTERVAL;
 use crate::settings::check_transactions;
@@ -464,32 +465,18 @@ async fn process<'a>(
     Ok((step, transaction))
 }
 
-/// It fetches as a client does, so that permissions, quotas and the object store work as they do for a consumer.
 async fn fetch(
     job: &Instance,
     principal: &JobPrincipal,
     from: Offset,
 ) -> Result<FetchedRecords, JobError> {
-    let config = ConsumerConfig {
-        isolation: IsolationLevel::ReadCommitted,
-        partition_bytes_max: FETCH_BYTES,
-        max_wait: Duration::from_secs(3),
-        ..ConsumerConfig::default()
-    };
     let fetching = job.runner.clients.with(principal, async |client| {
         let topic = client.topic(&job.name.topic, IfMissing::Fail).await?;
-        let fetched = client
-            .fetch_once(
-                Some(job.runner.broker.node_id),
-                &config,
-                vec![(job.name.clone(), from)],
-            )
-            .await;
-        match fetched.into_iter().next().map(|it| it.outcome) {
-            Some(FetchOutcome::Records(records)) if topic.id == job.topic_id => Ok(records),
-            Some(FetchOutcome::Failed(error)) => Err(JobError::unreadable(&job.name, &error)),
-            _ => Err(JobError::NoRecords(job.name.clone(), from)),
-        }
+        let leader = Some(job.runner.broker.node_id);
+        let fetched = fetch_committed(client, leader, (&job.name, from), FETCH_BYTES).await?;
+        (topic.id == job.topic_id)
+            .then_some(fetched)
+            .ok_or_else(|| JobError::NoRecords(job.name.clone(), from))
     });
     fetching.await
 }

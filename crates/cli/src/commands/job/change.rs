@@ -136,6 +136,13 @@ pub(super) async fn resume(
     }
     let (client, job) = job.find().await?;
     if accept_repeats {
+        if job.job.is_stateful() || matches!(job.job.kind, JobKind::Push | JobKind::Capture) {
+            return Err(CommandError::Failed(format!(
+                "--accept-repeats does not apply to job {}, because it is only for a function or a topic that writes to the \
+                 source of a stateful function: run `ottla job describe {0}` to see why it waits",
+                job.job.name
+            )));
+        }
         let now_ms = ottla_platform::clock::system().now_ms().to_string();
         let group = ConfigResource::Group(job.job.group());
         let change = [alteration(REPEATS_ACCEPTED, Some(&now_ms))];
