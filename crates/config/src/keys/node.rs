@@ -404,8 +404,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Boolean,
         Some("false"),
         SettingValidator::Any,
-        "Whether the balancer also moves partitions that were assigned manually, or that were created before the \
-         cluster was upgraded to a release with the balancer.",
+        "Whether the balancer also moves partitions that were assigned manually, or for which the metadata \
+         does not say how they were assigned.",
     ),
     SettingDefinition::new(
         "ottla.balance.leaving.brokers",
