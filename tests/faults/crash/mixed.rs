@@ -11,12 +11,14 @@ use std::time::{Duration, Instant};
 use ottla_client::Client;
 use ottla_protocol::NodeId;
 use ottla_tests::client::{connect_to, end_offsets};
+use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, ClusterProcesses};
 use tokio::task::block_in_place;
 
 use crate::faults::crash::cluster::{BROKERS, create_topic, wait_until_in_sync};
 use crate::faults::crash::load::{AcknowledgementLog, ProducerLoad};
 use crate::faults::crash::run::{CrashPlan, PARTITIONS, TOPIC, read_all};
+use crate::product::common::run::ottla_at;
 
 /// The number of records that each partition acknowledges between two steps. It exceeds the number
 /// in flight, so some of them are sent after the first step.
@@ -71,6 +73,31 @@ async fn upgrade(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {
     read_all(&client, plan, &book).await;
     let acknowledged: usize = book.copy().iter().map(Vec::len).sum();
     assert_eq!(i64::try_from(acknowledged), Ok(ends.iter().sum()));
+    if !rolls_back {
+        block_in_place(|| expect_refusal(&mut cluster, released));
+    }
+}
+
+/// The release would run a stateful function without its state, so it must not start any more.
+fn expect_refusal(cluster: &mut ClusterProcesses, released: PathBuf) {
+    let at = cluster.bootstrap();
+    for line in [
+        "topic create amounts",
+        "function create sum --topic amounts --to sums --stateful --jq .value+=(.previous//0)",
+    ] {
+        ottla_at(&at, line).succeed();
+    }
+    let broker = &mut cluster.brokers()[0];
+    until("the format is raised", STEP_WITHIN, || {
+        broker.log().contains("Raised the format").then_some(())
+    });
+    broker.set_program(Some(released));
+    let refusal = broker.restart().expect_err("the release does not start");
+    let text = format!("{refusal}\n{}", broker.log());
+    assert!(text.contains("written by a newer version"), "{text}");
+    println!("with a stateful function, the release refuses the log directory");
+    broker.set_program(None);
+    broker.start_again().expect("the new program starts");
 }
 
 /// Kills a broker while it leads a partition, and starts it again after the others have taken over.

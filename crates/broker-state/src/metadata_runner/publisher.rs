@@ -10,6 +10,7 @@ use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
 use ottla_platform::seed::HashSet;
+use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
 use ottla_replication::ThrottleRates;
 use ottla_replication::cluster::Cluster;
@@ -109,6 +110,21 @@ impl MetadataPublisher {
         self.directories.set_cordoned(config.cordoned_dirs.clone());
     }
 
+    /// The previous release would misread the metadata. If this fails, it is repeated at the next start, and the controller still
+    /// rejects that release.
+    async fn raise_directory_format(&self) {
+        let directory = self.directories.first().clone();
+        match blocking(move || directory.raise_format()).await {
+            Ok(Ok(true)) => {
+                tracing::info!(target: LOGGER, "Raised the format of the log directory, because the cluster uses a feature that the previous release lacks");
+            }
+            Ok(Err(error)) => {
+                tracing::error!(target: LOGGER, %error, "Could not raise the format of the log directory: check the disk, and do not downgrade this broker");
+            }
+            Ok(Ok(false)) | Err(_) => {}
+        }
+    }
+
     /// Logs what the rules for topics would have rejected if they were not only tried out.
     fn log_broken_rules(&self, delta: &MetadataDelta, image: &MetadataImage) {
         let controller = self.peers.leader(METADATA_GROUP_ID);
@@ -139,6 +155,9 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
     async fn on_commit(&self, image: MetadataImage, end: Offset) {
         let next = Arc::new(image);
         let before = self.metadata_cache.current();
+        if next.record_level() > before.record_level() {
+            self.raise_directory_format().await;
+        }
         let delta = MetadataDelta::between(&before, &next);
         if changes_defaults(&delta, self.planner.node.id) {
             self.defaults.apply(&next);

@@ -194,7 +194,7 @@ async fn open_directories(
         warn_about_replicas(&directories, config.replicas_max);
         // The start is only counted once the directory is locked against other processes.
         meta.starts += 1;
-        meta.format = DirectoryMeta::FORMAT;
+        meta.format = meta.format.max(DirectoryMeta::FORMAT);
         meta.write(&*disk, &config.data_dir)?;
         let names = directories.first().log_names()?;
         Ok((meta, directories, names))

@@ -5,6 +5,7 @@
 
 use ottla_protocol::extensions::function_state::state_target;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::partition_counts::{EARLIER_PARTITION_COUNTS, GROWN_AT};
 use ottla_protocol::records::restored::RESTORING;
 use std::sync::Arc;
 
@@ -230,6 +231,12 @@ impl MetadataImage {
                 } else {
                     self.growing_topics.remove(&topic.id);
                 }
+                let has = |name| topic.configs.contains_key(name);
+                if has(GROWN_AT) || has(EARLIER_PARTITION_COUNTS) {
+                    self.grown_topics.insert(topic.id);
+                } else {
+                    self.grown_topics.remove(&topic.id);
+                }
                 if is_job_topic(&topic.configs) {
                     self.job_topics.insert(topic.id);
                 } else {
@@ -282,6 +289,7 @@ impl MetadataImage {
         self.linked_topics.remove(&topic.id);
         self.restoring_topics.remove(&topic.id);
         self.growing_topics.remove(&topic.id);
+        self.grown_topics.remove(&topic.id);
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {
                 self.changing_replicas.remove(&(topic.id, number));

@@ -23,8 +23,8 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, RECORD_LEVEL_MIN, RecoveryRecord, SnapshotSummary, StoreOwnershipRecord,
-    StoreState,
+    ClusterSecret, RECORD_LEVEL, RECORD_LEVEL_MIN, RecoveryRecord, SnapshotSummary,
+    StoreOwnershipRecord, StoreState,
 };
 use crate::registry::RegistryState;
 use crate::tenant::Tenants;
@@ -72,6 +72,8 @@ pub struct MetadataImage {
     pub(super) restoring_topics: OrdSet<TopicId>,
     /// The topics with a config of growth.
     pub(super) growing_topics: OrdSet<TopicId>,
+    /// The topics whose configs say how they have got their partitions.
+    pub(super) grown_topics: OrdSet<TopicId>,
     pub(super) next_group_id: u64,
     pub(super) next_producer_id: i64,
     pub(super) cluster_secret: Option<ClusterSecret>,
@@ -163,6 +165,7 @@ impl Default for MetadataImage {
             linked_topics: OrdSet::new(),
             restoring_topics: OrdSet::new(),
             growing_topics: OrdSet::new(),
+            grown_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
             continuing: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
@@ -416,6 +419,18 @@ impl MetadataImage {
         brokers.find(|broker| {
             broker.record_level.max(RECORD_LEVEL_MIN) < record_level && !self.is_revoked(broker)
         })
+    }
+
+    /// The record level that a broker needs to join. It stays low for as long as it can, so that an upgrade can be undone.
+    pub fn record_level(&self) -> i16 {
+        let is_needed = !self.state_owners.is_empty()
+            || !self.grown_topics.is_empty()
+            || !self.continuing.is_empty();
+        if is_needed && self.broker_below(RECORD_LEVEL).is_none() {
+            RECORD_LEVEL
+        } else {
+            RECORD_LEVEL_MIN
+        }
     }
 
     /// The users with passwords, ordered by name.

@@ -62,6 +62,7 @@ impl MetadataImage {
             linked_topics: _,
             restoring_topics: _,
             growing_topics: _,
+            grown_topics: _,
             acl_ids: _,
             tenants: _,
             // These describe the log.

@@ -91,7 +91,7 @@ fn used_fields(image: &MetadataImage) -> Vec<(&'static str, bool)> {
     }
     compare! {
         cluster_id features brokers unregistered_brokers topics names collisions configs partition_count
-        changing_replicas continuing job_topics state_owners linked_topics restoring_topics growing_topics next_group_id next_producer_id
+        changing_replicas continuing job_topics state_owners linked_topics restoring_topics growing_topics grown_topics next_group_id next_producer_id
         cluster_secret scram_users delegation_tokens acls acl_ids client_quotas tenants recovery registry store_state
         store_ownership has_used_backups deleted_topics last_snapshot allows_shortening
     }

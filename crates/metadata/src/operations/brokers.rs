@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::MetadataError;
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::record::{
-    BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, MetadataRecord, RECORD_LEVEL_MIN,
+    BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, MetadataRecord,
     RegisterBrokerRecord, UnregisterBrokerRecord, VoterPolicy,
 };
 
@@ -88,7 +88,7 @@ impl RegisterBroker {
     ) -> Result<(MetadataRecord, BrokerEpoch), MetadataError> {
         self.check_cluster(image)?;
         self.check_features(image)?;
-        self.check_record_level()?;
+        self.check_record_level(image)?;
         self.check_directories(image)?;
         let same = |known: &&BrokerRegistration| known.incarnation_id == self.incarnation_id;
         let known = image.broker(self.broker).map(|known| &**known);
@@ -194,12 +194,12 @@ impl RegisterBroker {
         Ok(())
     }
 
-    fn check_record_level(&self) -> Result<(), MetadataError> {
-        if self.record_level < RECORD_LEVEL_MIN {
+    fn check_record_level(&self, image: &MetadataImage) -> Result<(), MetadataError> {
+        if self.record_level < image.record_level() {
             return Err(MetadataError::new(
                 ErrorCode::UnsupportedVersion,
                 format!(
-                    "broker {} runs a release before 0.3.0: upgrade it",
+                    "broker {} runs a release that is too old for the metadata of this cluster: upgrade it",
                     self.broker
                 ),
             ));
@@ -339,11 +339,15 @@ pub(super) fn registered(
 
 #[cfg(test)]
 mod tests {
+    use ottla_protocol::TopicId;
+    use ottla_protocol::extensions::partition_counts::GROWN_AT;
     use ottla_statemachine::harness::StateMachineHarness;
 
     use super::*;
+    use crate::image::ResourceType;
     use crate::machine::{MetadataInput, MetadataReply};
     use crate::operations::BootstrapCluster;
+    use crate::record::{ConfigRecord, RECORD_LEVEL_MIN, TopicRecord};
     use crate::testing::*;
 
     fn register(
@@ -372,6 +376,28 @@ mod tests {
         image.apply(&MetadataRecord::RegisterBroker(stored));
         assert!(image.broker_below(RECORD_LEVEL_MIN).is_none());
         assert!(image.broker_below(RECORD_LEVEL_MIN + 1).is_some());
+    }
+
+    #[test]
+    fn the_previous_release_can_return_until_the_metadata_needs_the_new_one() {
+        let mut image = cluster(1).state().clone();
+        let previous = RegisterBroker {
+            record_level: RECORD_LEVEL_MIN,
+            ..registration(2)
+        };
+        assert!(previous.decide(&image, Offset(9)).is_ok());
+        let topic_id = TopicId(Uuid::from_u128(7));
+        let name = "grown".to_owned();
+        image.apply(&MetadataRecord::Topic(TopicRecord { name, topic_id }));
+        image.apply(&MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Topic.code(),
+            resource_name: "grown".to_owned(),
+            name: GROWN_AT.to_owned(),
+            value: Some("1".to_owned()),
+        }));
+        let rejected = previous.decide(&image, Offset(11));
+        assert_error_code(rejected, ErrorCode::UnsupportedVersion);
+        assert!(registration(2).decide(&image, Offset(11)).is_ok());
     }
 
     #[test]

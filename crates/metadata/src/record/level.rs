@@ -1,7 +1,8 @@
 //! Record levels: which records a program can read.
 //!
 //! A program stops when it reads a record that it does not know. So each broker registers the newest level that it reads, and
-//! nothing writes a record of a level that some registered broker does not read.
+//! nothing writes a record of a level that some registered broker does not read. Once the metadata
+//! [needs a level](crate::image::MetadataImage::record_level), older brokers cannot register, or open their directories.
 //!
 //! Level 11 adds partitions that have a replica and a witness on one broker while they move, the topic configs
 //! `ottla.earlier.partition.counts` and `ottla.grown.at.ms`, the claims of switchovers, and partitions that continue

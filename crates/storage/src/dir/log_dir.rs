@@ -314,6 +314,15 @@ impl LogDir {
         self.shared.maintain_space()
     }
 
+    /// Gives the directory the newest format, which the previous release does not open. Returns whether it had an older one. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails or is full.
+    pub fn raise_format(&self) -> io::Result<bool> {
+        let _rewriting = self.shared.meta_file.lock();
+        DirectoryMeta::raise_format(&*self.shared.disk, self.path())
+    }
+
     /// Closes the files of all logs, so that others can be opened; they are reopened when needed.
     /// Blocks.
     pub fn close_files(&self) {

@@ -14,7 +14,7 @@
 //! whose content is defined by the broker. The last line is the CRC-32C of everything before it, so
 //! that a corrupt identity is not mistaken for another one. `ottla.format` is the version of the
 //! formats in the directory; a program does not open a directory with a newer one. A broker
-//! reads all of them, and raises its directories to the newest one when it starts:
+//! reads all of them, and raises its directories to format 10 when it starts:
 //!
 //! | format | added |
 //! |---|---|
@@ -28,6 +28,7 @@
 //! | 8 | topics with a job or with expected offsets |
 //! | 9 | links and mirrors ([`crate::mirror`]), restored offsets, functions, push subscriptions, captures, tenants and topics that grow |
 //! | 10 | a metadata log that begins with a snapshot instead of the first record |
+//! | 11 | metadata of record level 11. Only a broker's first directory gets this format, and only when the cluster has such metadata |
 
 use std::io;
 use std::path::Path;
@@ -65,8 +66,10 @@ impl DirectoryMeta {
     pub const FIRST_FORMAT: u32 = 1;
     /// From this format on, a broker's first directory has a roster.
     pub(crate) const WITH_ROSTER: u32 = 4;
-    /// Newest format that this program supports, and that of every directory on which it has started.
+    /// Every directory on which this program has started has at least this format. The previous release opens it too.
     pub const FORMAT: u32 = 10;
+    /// Newest format that this program supports.
+    pub const NEWEST_FORMAT: u32 = 11;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///
@@ -93,6 +96,14 @@ impl DirectoryMeta {
                 format!("{FILE} is missing"),
             )),
         }
+    }
+
+    /// Gives the directory the newest format durably. Returns whether it had an older one.
+    pub(crate) fn raise_format(disk: &dyn Disk, directory: &Path) -> io::Result<bool> {
+        let format = DirectoryMeta::NEWEST_FORMAT;
+        let older = DirectoryMeta::read(disk, directory)?.filter(|it| it.format < format);
+        let written = older.map(|meta| DirectoryMeta { format, ..meta }.write(disk, directory));
+        Ok(written.transpose()?.is_some())
     }
 
     fn read_file(disk: &dyn Disk, directory: &Path) -> io::Result<Option<(DirectoryMeta, bool)>> {
@@ -160,7 +171,7 @@ impl DirectoryMeta {
         };
         let format = value("ottla.format").and_then(|format| format.parse().ok());
         let format: u32 = format.ok_or("ottla.format is missing or invalid")?;
-        if format > DirectoryMeta::FORMAT {
+        if format > DirectoryMeta::NEWEST_FORMAT {
             return Err("written by a newer version of Ottla");
         }
         let without_wal = value(FORMAT_WITHOUT_WAL_KEY).map(str::parse).transpose();
