@@ -55,7 +55,7 @@ pub(crate) struct CreatePushArgs {
 
 /// Change a push subscription; it keeps its position and the settings that you do not name
 ///
-/// The job then runs with your permissions.
+/// The job keeps its user. To take it over, run `ottla job transfer`.
 #[derive(Args, Debug)]
 pub(crate) struct UpdatePushArgs {
     #[command(flatten)]
@@ -270,7 +270,7 @@ impl UpdatePushArgs {
     async fn run(self) -> Result<(), CommandError> {
         let mut changes = self.options.read(self.url)?;
         let (client, job) = self.job.open_as(JobKind::Push).await?;
-        // Setting a config of the definition gives the job the permissions of this user.
+        // With a config of the definition, the broker checks that this user may change the job.
         changes.insert(PUSH_TOPIC, job.configs.get(PUSH_TOPIC).cloned());
         changes.extend(self.no_headers.then_some((PUSH_HEADERS, None)));
         changes.extend(self.no_filter.then_some((PUSH_FILTER, None)));

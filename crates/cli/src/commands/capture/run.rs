@@ -80,7 +80,7 @@ pub(crate) struct CreateCaptureArgs {
 
 /// Change a capture; it keeps its table and the settings that you do not name
 ///
-/// The job then runs with your permissions.
+/// The job keeps its user. To take it over, run `ottla job transfer`.
 #[derive(Args, Debug)]
 pub(crate) struct UpdateCaptureArgs {
     #[command(flatten)]

@@ -15,8 +15,8 @@ use crate::topic_configs::alteration;
 
 /// Take a job over, so that it runs with your permissions
 ///
-/// Look at the job with `ottla job describe` first: it can then read and write everything that you can. A super user can
-/// also give the job to another user.
+/// Look at the job with `ottla job describe` first: it can then read and write everything that you can. With ALTER on the
+/// cluster, you can also give the job to another user.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

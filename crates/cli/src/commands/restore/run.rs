@@ -89,7 +89,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, requires = "file", value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true")]
     keep_expired: bool,
 
-    /// Make yourself the user of all restored jobs; without this, only a super user can restore the jobs of others
+    /// Make yourself the user of all restored jobs; without this, you need ALTER on the cluster to restore the jobs of others
     #[arg(long, requires = "file")]
     take_over_jobs: bool,
 
