@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, join3};
-use maud::Markup;
+use maud::Html;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::leader::find_serving_leader;
 use ottla_client::offsets::positions::lookup_offsets;
@@ -56,7 +56,7 @@ impl PartitionHealth {
         worst.unwrap_or(PartitionHealth::Healthy)
     }
 
-    pub(super) fn badge(self) -> Markup {
+    pub(super) fn badge(self) -> Html {
         match self {
             PartitionHealth::Offline => badge(Tone::Bad, "No leader"),
             PartitionHealth::UnderReplicated => badge(Tone::Warning, "Under-replicated"),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::ShareOffset;
 use ottla_client::offsets::positions::{GroupPosition, TotalLag};
 use ottla_client::{OffsetSpec, TopicPartition};
@@ -71,7 +71,7 @@ pub(super) fn total_of(positions: &[GroupPosition]) -> Option<TotalLag> {
 }
 
 /// A sum that may be too low says so, because it would reassure.
-pub(super) fn total_markup(total: Option<TotalLag>) -> Markup {
+pub(super) fn total_markup(total: Option<TotalLag>) -> Html {
     html! {
         @match total {
             Some(total @ TotalLag { records: 0, unknown_partitions: 0, uncommitted_records: 1.., .. }) => span title=[total.omissions()] { "up to " (number(total.uncommitted_records)) },

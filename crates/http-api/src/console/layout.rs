@@ -3,7 +3,7 @@
 use axum::body::Body;
 use hyper::header::{HeaderValue, LOCATION};
 use hyper::{Response, StatusCode};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_network::http_port::OPEN_ID_METHOD;
 
@@ -53,25 +53,25 @@ pub(super) struct ConsolePage {
     /// Whether a link above the title leads to the section's list.
     pub(super) is_detail: bool,
     /// Beside the title.
-    pub(super) badges: Markup,
-    pub(super) buttons: Markup,
+    pub(super) badges: Html,
+    pub(super) buttons: Html,
     /// Names and links. That of this page is marked.
     pub(super) tabs: Vec<(&'static str, String)>,
     /// Styles and scripts of its own, by their names in [`assets`].
     pub(super) assets: &'static [&'static str],
     /// Whether the script fetches it again every few seconds.
     pub(super) is_live: bool,
-    pub(super) body: Markup,
+    pub(super) body: Html,
 }
 
 impl ConsolePage {
-    pub(super) fn new(section: ConsoleSection, title: &str, body: Markup) -> ConsolePage {
+    pub(super) fn new(section: ConsoleSection, title: &str, body: Html) -> ConsolePage {
         ConsolePage {
             section,
             title: shown(title),
             is_detail: false,
-            badges: Markup::default(),
-            buttons: Markup::default(),
+            badges: Html::default(),
+            buttons: Html::default(),
             tabs: Vec::new(),
             assets: &[],
             is_live: false,
@@ -83,7 +83,7 @@ impl ConsolePage {
         html_response(self.markup(visit))
     }
 
-    pub(super) fn markup(self, visit: &PageRequest) -> Markup {
+    pub(super) fn markup(self, visit: &PageRequest) -> Html {
         let parent = NAVIGATION
             .iter()
             .find(|it| self.is_detail && it.0 == self.section);
@@ -119,7 +119,7 @@ impl ConsolePage {
     }
 }
 
-fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
+fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Html {
     let sees_rights = visit.may(Operation::Describe, AclResource::Cluster);
     let is_offered = |section| match section {
         ConsoleSection::Charts => sees_rights,
@@ -167,11 +167,11 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
     }
 }
 
-pub(super) fn brand() -> Markup {
+pub(super) fn brand() -> Html {
     html! { a.brand href=(paths::CLUSTER) { img src=(assets::url("icon.svg")) alt="" width="28" height="28"; "Ottla" } }
 }
 
-pub(super) fn document(title: &str, own_assets: &[&str], body: Markup) -> Markup {
+pub(super) fn document(title: &str, own_assets: &[&str], body: Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -191,7 +191,7 @@ pub(super) fn document(title: &str, own_assets: &[&str], body: Markup) -> Markup
     }
 }
 
-pub(super) fn html_response(markup: Markup) -> Response<Body> {
+pub(super) fn html_response(markup: Html) -> Response<Body> {
     response("text/html; charset=utf-8", markup.into_string())
 }
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::paths;
 use super::text::{counted, number};
@@ -102,12 +102,7 @@ impl<'a, T> Listing<'a, T> {
     }
 
     /// `filters` are further fields of the filter's form; `cells` makes those of a row.
-    pub(super) fn render(
-        &self,
-        noun: &str,
-        filters: Markup,
-        cells: impl Fn(&T) -> Markup,
-    ) -> Markup {
+    pub(super) fn render(&self, noun: &str, filters: Html, cells: impl Fn(&T) -> Html) -> Html {
         let (query, label) = (&self.visit.query, format!("Filter {noun}s"));
         let is_filter = |name: &str| ![paths::DONE, "sort", "order", "page"].contains(&name);
         let is_filtered = query
@@ -143,7 +138,7 @@ impl<'a, T> Listing<'a, T> {
         }
     }
 
-    fn heading(&self, at: usize) -> Markup {
+    fn heading(&self, at: usize) -> Html {
         let column = &self.columns[at];
         let is_sorted = at == self.sorted_by && column.order.is_some();
         let direction = if self.is_descending {
@@ -169,7 +164,7 @@ impl<'a, T> Listing<'a, T> {
         }
     }
 
-    fn pager(&self) -> Markup {
+    fn pager(&self) -> Html {
         let link = |page: usize| self.visit.link_with(&[("page", &page.to_string())]);
         let before = (self.page - 1) * ROWS_MAX;
         let last = before + self.rows.len();

@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, SET_COOKIE};
 use hyper::{Method, Response, StatusCode, Uri};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_network::http_port::{HttpCaller, HttpConnection, OPEN_ID_METHOD, SignInRejection};
 use ottla_security::sasl::PlainLogin;
 
@@ -226,7 +226,7 @@ pub(super) async fn begin(
     }
 }
 
-fn password_form(user: &str, next: &str) -> Markup {
+fn password_form(user: &str, next: &str) -> Html {
     html! {
         form.fields method="post" action=(paths::with_query(SIGN_IN, &[("next", next)])) {
             label {
@@ -244,7 +244,7 @@ fn password_form(user: &str, next: &str) -> Markup {
     }
 }
 
-pub(super) fn no_users(services: &HttpServices) -> Markup {
+pub(super) fn no_users(services: &HttpServices) -> Html {
     html! {
         p { "This cluster has no users yet. This command creates a user who can sign in, and prints the password:" }
         (widgets::command(&ShellCommand::new("ottla user create admin")))

@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::body::Body;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, HeaderValue};
 use hyper::{Response, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -71,7 +71,7 @@ impl StreamedPages {
 }
 
 impl PageStream {
-    pub(super) async fn send(&self, piece: Markup) -> Result<(), PageError> {
+    pub(super) async fn send(&self, piece: Html) -> Result<(), PageError> {
         self.send_text(piece.into_string()).await
     }
 
@@ -98,7 +98,7 @@ impl PageStream {
     }
 }
 
-pub(super) fn progress(text: &str) -> Markup {
+pub(super) fn progress(text: &str) -> Html {
     html! { p.progress { span { (text) } button.small type="button" data-stop { "Stop" } } }
 }
 
@@ -174,7 +174,7 @@ where
         };
         drop(place);
         let last = match ended {
-            Ok(Ok(())) => Markup::default(),
+            Ok(Ok(())) => Html::default(),
             Ok(Err(error)) => problem(&error.message),
             Err(_) => problem(
                 "The operation exceeded the console's time limit. Use the ottla command \

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{AclBinding, AclBindingFilter};
 use ottla_metadata::acl::{
     ANY_NAME, AclEntry, AclHost, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
@@ -47,7 +47,7 @@ impl ConsoleAction for AddAclAction {
     const TITLE: &str = "Add ACL";
     const SECTION: ConsoleSection = ConsoleSection::Acls;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let choice = |name, label, all: Vec<&str>, default| {
             let all: Vec<_> = all.into_iter().map(|it| (it, acl_word(it))).collect();
             let chosen = Some(visit.query.get(name)).filter(|it| !it.is_empty());
@@ -255,7 +255,7 @@ fn with_type(principal: &str) -> String {
     }
 }
 
-fn summary(text: &str, acl: &AclEntry) -> Markup {
+fn summary(text: &str, acl: &AclEntry) -> Html {
     html! {
         p { (text) }
         .card.scrolls tabindex="0" role="region" aria-label="ACL" { table {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::TopicPartition;
 use ottla_client::offsets::positions::{committed, is_share};
 use ottla_client::offsets::reset::{OffsetReset, PlannedOffset, ResetError};
@@ -72,7 +72,7 @@ impl ConsoleAction for ResetOffsetsAction {
     const TITLE: &str = "Reset offsets";
     const SECTION: ConsoleSection = ConsoleSection::Groups;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let group = visible_group(visit, visit.segment("name")?).await?;
         let offsets = committed(visit.client(), &group.id, is_share(&group)).await?;
         let topics: BTreeSet<&str> = offsets.keys().map(|it| &*it.topic).collect();

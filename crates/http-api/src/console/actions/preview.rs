@@ -4,7 +4,7 @@
 //! guards against accidents and grants nothing, so a request without one is carried out as it is.
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use md5::{Digest, Md5};
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::NodeId;
@@ -16,16 +16,16 @@ use crate::console::visit::PageRequest;
 pub(in crate::console) const TOKEN: &str = "reviewed";
 
 pub(in crate::console) struct Preview {
-    pub(super) effects: Markup,
+    pub(super) effects: Html,
     /// If this is different at the confirmation, the preview is shown again.
     pub(super) basis: String,
 }
 
 impl Preview {
     /// It depends on all that it shows.
-    pub(super) fn of(effects: Markup) -> Preview {
+    pub(super) fn of(effects: Html) -> Preview {
         Preview {
-            basis: effects.0.clone(),
+            basis: effects.clone().into_string(),
             effects,
         }
     }
@@ -37,7 +37,7 @@ pub(in crate::console) fn new_token(visit: &PageRequest, basis: &str) -> String 
     format!("{}.{ticket}.{}", broker.node_id, digest(basis))
 }
 
-pub(in crate::console) fn token_field(visit: &PageRequest, basis: &str) -> Markup {
+pub(in crate::console) fn token_field(visit: &PageRequest, basis: &str) -> Html {
     html! { input type="hidden" name=(TOKEN) value=(new_token(visit, basis)); }
 }
 

@@ -1,6 +1,6 @@
 //! Sending a record again, with its key, value and headers, to the same or another topic.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::TransactionOutcome;
 use ottla_client::{ProducerRecord, TopicPartition};
 use ottla_protocol::Offset;
@@ -83,7 +83,7 @@ impl ConsoleAction for ResendRecordAction {
     const TITLE: &str = "Resend record";
     const SECTION: ConsoleSection = ConsoleSection::Topics;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let topic = readable_topic(visit, visit.segment("name")?)?;
         let target = Some(visit.query.get("to")).filter(|it| !it.is_empty());
         Ok(html! {

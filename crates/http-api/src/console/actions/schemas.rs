@@ -3,7 +3,7 @@
 use axum::body::{Body, to_bytes};
 use hyper::header::HOST;
 use hyper::{Method, Request};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::preview::Preview;
@@ -46,7 +46,7 @@ impl ConsoleAction for SetCompatibilityAction {
     const TITLE: &str = "Set compatibility";
     const SECTION: ConsoleSection = ConsoleSection::Schemas;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let (subject, _) = visible_subject(visit, visit.segment("name")?)?;
         let now = level(visit.image.registry(), &subject);
         let chosen = Some(visit.query.get("level")).filter(|it| !it.is_empty());

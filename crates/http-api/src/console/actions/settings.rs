@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use ottla_client::text::quantities::without_unit;
 use ottla_metadata::image::{ConfigResourceId, ResourceType};
@@ -83,7 +83,7 @@ impl ConsoleAction for ChangeSettingAction {
     const TITLE: &str = "Change setting";
     const SECTION: ConsoleSection = ConsoleSection::None;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let (kind, name) = (visit.query.get("kind"), visit.segment("name")?);
         Ok(html! {
             @if let "broker" | "brokers" = kind {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::Address;
 use tokio::time::timeout;
 
@@ -33,8 +33,8 @@ pub(in crate::console) trait ConsoleAction: Sized + Send + Sync {
     const HAS_FORM: bool = true;
 
     /// The fields of its form.
-    fn fields(_: &PageRequest) -> impl Future<Output = Result<Markup, PageError>> + Send {
-        async { Ok(Markup::default()) }
+    fn fields(_: &PageRequest) -> impl Future<Output = Result<Html, PageError>> + Send {
+        async { Ok(Html::default()) }
     }
 
     /// From the URL.
@@ -54,8 +54,8 @@ pub(in crate::console) trait ConsoleAction: Sized + Send + Sync {
     }
 
     /// Fields of the confirmation, for what must not be in a URL.
-    fn secret_fields(&self, _: &PageRequest) -> Markup {
-        Markup::default()
+    fn secret_fields(&self, _: &PageRequest) -> Html {
+        Html::default()
     }
 
     /// Returns the page that shows the result.
@@ -143,7 +143,7 @@ async fn form<A: ConsoleAction>(visit: &PageRequest, problem: Option<PageError>)
     Ok(page::<A>(visit, body, problem))
 }
 
-fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, preview: &Preview) -> Markup {
+fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, preview: &Preview) -> Html {
     let ways_back = html! {
         @if A::HAS_FORM { a.button href=(visit.link_with(&[(REVIEW, "")])) { "Back" } }
         a.button href=(A::origin(visit)) { "Cancel" }
@@ -175,7 +175,7 @@ fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, preview: &Preview) 
 }
 
 /// In the place of the button that makes a change.
-pub(in crate::console) fn sign_in_needed(visit: &PageRequest, ways_back: &Markup) -> Markup {
+pub(in crate::console) fn sign_in_needed(visit: &PageRequest, ways_back: &Html) -> Html {
     html! {
         @if visit.admission.services.sign_in.has_users() {
             p { "You must sign in to make changes." }
@@ -190,7 +190,7 @@ pub(in crate::console) fn sign_in_needed(visit: &PageRequest, ways_back: &Markup
 
 fn page<A: ConsoleAction>(
     visit: &PageRequest,
-    body: Markup,
+    body: Html,
     problem: Option<PageError>,
 ) -> hyper::Response<axum::body::Body> {
     form_page(visit, (A::SECTION, A::TITLE), &body, problem)
@@ -199,7 +199,7 @@ fn page<A: ConsoleAction>(
 pub(in crate::console) fn form_page(
     visit: &PageRequest,
     (section, title): (ConsoleSection, &str),
-    body: &Markup,
+    body: &Html,
     problem: Option<PageError>,
 ) -> hyper::Response<axum::body::Body> {
     let body = html! {
@@ -242,7 +242,7 @@ pub(in crate::console) fn text_field(
     name: &str,
     label: &str,
     hint: &str,
-) -> Markup {
+) -> Html {
     line_field(name, label, visit.query.get(name), hint)
 }
 
@@ -252,11 +252,11 @@ pub(in crate::console) fn time_field(
     name: &str,
     label: &str,
     hint: &str,
-) -> Markup {
+) -> Html {
     html! { .field data-time { (text_field(visit, name, label, hint)) div { (widgets::time_zone_button()) } } }
 }
 
-pub(in crate::console) fn line_field(name: &str, label: &str, value: &str, hint: &str) -> Markup {
+pub(in crate::console) fn line_field(name: &str, label: &str, value: &str, hint: &str) -> Html {
     html! {
         .field {
             label {
@@ -274,7 +274,7 @@ pub(in crate::console) fn area_field(
     label: &str,
     (value, rows): (&str, u8),
     hint: &str,
-) -> Markup {
+) -> Html {
     html! {
         .field {
             label for=(name) { span { (label) } }
@@ -290,7 +290,7 @@ pub(in crate::console) fn choice_field(
     label: &str,
     all: &[(impl AsRef<str>, impl AsRef<str>)],
     chosen: &str,
-) -> Markup {
+) -> Html {
     html! { .field { label for=(name) { span { (label) } } select id=(name) name=(name) { (widgets::options(all, chosen)) } } }
 }
 
@@ -316,6 +316,6 @@ pub(in crate::console) fn count_in<T: TryFrom<u32>>(
 }
 
 /// A name within a sentence.
-pub(in crate::console) fn named(name: &str) -> Markup {
+pub(in crate::console) fn named(name: &str) -> Html {
     html! { strong.name { (shown_message(name)) } }
 }

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{NewPartitions, NewTopic};
 use ottla_client::text::quantities::without_unit;
 use ottla_dead_letters::ledger_topic;
@@ -33,7 +33,7 @@ impl ConsoleAction for CreateTopicAction {
     const TITLE: &str = "Create topic";
     const SECTION: ConsoleSection = ConsoleSection::Topics;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         Ok(html! {
             (text_field(visit, "name", "Name", "Use only letters, digits, dots, dashes and underscores."))
             .pair {
@@ -139,7 +139,7 @@ impl ConsoleAction for AddPartitionsAction {
     const TITLE: &str = "Add partitions";
     const SECTION: ConsoleSection = ConsoleSection::Topics;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let topic = visible_topic(visit, visit.segment("name")?)?;
         Ok(html! {
             p { "The topic " (named(&topic.name)) " has " (counted(topic.partitions.len(), "partition")) "." }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::offsets::positions::lookup_offsets;
 use ottla_client::text::timestamps::{NUMBER_MIN, parse_timestamp};
 use ottla_client::{OffsetSpec, TopicPartition};
@@ -106,7 +106,7 @@ impl ConsoleAction for DeleteRecordsAction {
     const TITLE: &str = "Delete records";
     const SECTION: ConsoleSection = ConsoleSection::Topics;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         let topic = visible_topic(visit, visit.segment("name")?)?;
         Ok(html! {
             p { "Delete the oldest records of the topic " (named(&topic.name)) "." }

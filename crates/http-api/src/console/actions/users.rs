@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::Operation;
 use ottla_client::admin::{PasswordChange, ScramAlteration, ScramUser};
 use ottla_security::sasl::{ITERATIONS_DEFAULT, ScramMechanism};
@@ -41,7 +41,7 @@ impl ConsoleAction for CreateUserAction {
     const TITLE: &str = "Create user";
     const SECTION: ConsoleSection = ConsoleSection::Users;
 
-    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+    async fn fields(visit: &PageRequest) -> Result<Html, PageError> {
         Ok(text_field(
             visit,
             "name",
@@ -76,7 +76,7 @@ impl ConsoleAction for CreateUserAction {
         )
     }
 
-    fn secret_fields(&self, _: &PageRequest) -> Markup {
+    fn secret_fields(&self, _: &PageRequest) -> Html {
         html! { label { span { "Password" } input type="password" name="password" required autofocus autocomplete="new-password"; } }
     }
 
@@ -117,7 +117,7 @@ impl ConsoleAction for ChangePasswordAction {
         )
     }
 
-    fn secret_fields(&self, visit: &PageRequest) -> Markup {
+    fn secret_fields(&self, visit: &PageRequest) -> Html {
         html! {
             @if visit.is_user(&self.0) {
                 label { span { "Current password" } input type="password" name="current-password" required autocomplete="current-password"; }

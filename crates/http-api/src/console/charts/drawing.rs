@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::ops::Range;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::text::durations::format_seconds;
 use ottla_client::text::quantities::format_bytes;
 use ottla_client::text::timestamps::format_timestamp;
@@ -78,12 +78,7 @@ pub(super) struct ChartLines {
 }
 
 /// A line's colour is that of its position.
-pub(super) fn chart(
-    title: &str,
-    unit: ChartUnit,
-    span_ms: &Range<i64>,
-    all: &ChartLines,
-) -> Markup {
+pub(super) fn chart(title: &str, unit: ChartUnit, span_ms: &Range<i64>, all: &ChartLines) -> Html {
     let lines = &all.lines;
     let top = unit.top(
         lines
@@ -131,7 +126,7 @@ pub(super) fn chart(
 }
 
 /// In UTC. The script changes it to the visitor's time zone.
-fn axis_time(ms: i64, span_ms: &Range<i64>) -> Markup {
+fn axis_time(ms: i64, span_ms: &Range<i64>) -> Html {
     const DAY_MS: i64 = 86_400_000;
     let (text, has_day) = (format_timestamp(ms), span_ms.end - span_ms.start >= DAY_MS);
     let shown = text

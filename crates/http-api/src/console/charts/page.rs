@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_network::metrics::{HistoryPoints, HistoryQuery, HistorySpan};
 
@@ -116,7 +116,7 @@ async fn charts(
     definitions: &[ChartDefinition],
     name: Option<&str>,
     topics: Option<Vec<String>>,
-) -> Markup {
+) -> Html {
     let asked = SPANS.into_iter().find(|it| it.1 == visit.query.get("span"));
     let (span, chosen, _, divisor) = asked.unwrap_or(SPANS[1]);
     let points = span.points() / divisor;

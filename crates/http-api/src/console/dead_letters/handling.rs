@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::Client;
 use ottla_dead_letters::{DeadLetterQueue, LetterNotice, Redrive, RedriveOptions};
 use ottla_protocol::Offset;
@@ -53,9 +53,9 @@ struct LetterHandling {
 /// What the page has not been told yet.
 #[derive(Default)]
 struct PendingNotices {
-    pieces: Vec<Markup>,
+    pieces: Vec<Html>,
     count: usize,
-    progress: Option<Markup>,
+    progress: Option<Html>,
 }
 
 pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
@@ -107,7 +107,7 @@ fn fields_of(visit: &PageRequest) -> &FormFields {
 async fn serve<F>(
     visit: &PageRequest,
     (title, command): (&str, &'static str),
-    more_fields: Markup,
+    more_fields: Html,
     work: impl FnOnce(LetterHandling, PageStream) -> F,
 ) -> PageResult
 where
@@ -219,7 +219,7 @@ impl PendingNotices {
         }
     }
 
-    fn take(&mut self) -> Markup {
+    fn take(&mut self) -> Html {
         html! { @for piece in self.pieces.drain(..).chain(self.progress.take()) { (piece) } }
     }
 }
@@ -243,7 +243,7 @@ impl LetterHandling {
 
     async fn with_notices(
         &self,
-        work: impl Future<Output = Result<Markup, PageError>>,
+        work: impl Future<Output = Result<Html, PageError>>,
         page: &PageStream,
     ) -> Result<(), PageError> {
         page.progress("Counting dead letters").await?;
@@ -258,10 +258,7 @@ impl LetterHandling {
         }
     }
 
-    async fn redrive(
-        &self,
-        (queue, executes): (DeadLetterQueue, bool),
-    ) -> Result<Markup, PageError> {
+    async fn redrive(&self, (queue, executes): (DeadLetterQueue, bool)) -> Result<Html, PageError> {
         let button = self.button(&queue, "primary", "Redrive");
         let mut redrive = Redrive::new(queue, &self.options);
         let counts = redrive.plan().await?;
@@ -296,7 +293,7 @@ impl LetterHandling {
     async fn discard(
         &self,
         (mut queue, executes): (DeadLetterQueue, bool),
-    ) -> Result<Markup, PageError> {
+    ) -> Result<Html, PageError> {
         let count = queue.discard(&self.options.selection, executes).await?;
         if executes {
             return Ok(self.done(&format!("{} discarded.", counted(count, "dead letter"))));
@@ -313,12 +310,12 @@ impl LetterHandling {
         })
     }
 
-    fn button(&self, queue: &DeadLetterQueue, class: &str, label: &str) -> Markup {
+    fn button(&self, queue: &DeadLetterQueue, class: &str, label: &str) -> Html {
         let extent = Vec::from_iter(queue.extent().iter().map(ToString::to_string)).join(" ");
         html! { .buttons { button class=(class) form=(FORM) formmethod="post" name=(TOKEN) value={ (self.token) " " (self.now_ms) " " (extent) } { (label) } } }
     }
 
-    fn done(&self, message: &str) -> Markup {
+    fn done(&self, message: &str) -> Html {
         html! { p.notice.good role="status" { (message) " " a href=(paths::dead_letters(&self.group)) { "Back to dead letters" } } }
     }
 }

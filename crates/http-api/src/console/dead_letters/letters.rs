@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_dead_letters::LetterState::{
     self, Discarded, Open, Pending, Redriven, Repeated, Uncertain,
 };
@@ -165,7 +165,7 @@ impl LetterListing {
         letter: Letter,
         state: LetterState,
         record: Result<Option<Record>, String>,
-    ) -> Markup {
+    ) -> Html {
         let (admission, handling) = (self.admission.clone(), self.handling.clone());
         let markup = move || {
             let (topic, place) = (&letter.partition.topic, letter.place.to_string());

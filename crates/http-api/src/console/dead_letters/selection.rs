@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::Client;
 use ottla_client::text::timestamps::parse_timestamp;
@@ -46,7 +46,7 @@ pub(super) fn visible_group(visit: &PageRequest) -> Result<Arc<str>, PageError> 
     }
 }
 
-pub(super) fn letters_page(group: &str, body: Markup) -> ConsolePage {
+pub(super) fn letters_page(group: &str, body: Html) -> ConsolePage {
     ConsolePage {
         is_detail: true,
         assets: &["records.css"],
@@ -97,11 +97,11 @@ pub(super) fn with_options(
     })
 }
 
-pub(super) fn field(fields: &FormFields, name: &str, label: &str, hint: &str) -> Markup {
+pub(super) fn field(fields: &FormFields, name: &str, label: &str, hint: &str) -> Html {
     html! { label data-time[["since", "until"].contains(&name)] { (label) input name=(name) value=(fields.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
 }
 
-pub(super) fn form_fields(fields: &FormFields) -> Markup {
+pub(super) fn form_fields(fields: &FormFields) -> Html {
     let causes: Vec<_> = [("", "any")]
         .into_iter()
         .chain(CAUSES.map(|it| (it, it)))

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::TryStreamExt;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::TransactionOutcome;
 use ottla_client::consumer::{KeyLookup, KeyPages, KeyPlace, LookupError, LookupPage};
 use ottla_metadata::image::TopicImage;
@@ -33,7 +33,7 @@ const SHOWN_PARTITIONS_MAX: usize = 4;
 const WAIT: Duration = Duration::from_secs(5);
 
 /// It is empty for a topic without an index.
-pub(super) fn form(visit: &PageRequest, topic: &TopicImage) -> Markup {
+pub(super) fn form(visit: &PageRequest, topic: &TopicImage) -> Html {
     let formats = DataFormat::ALL.map(|(_, name)| (name, name));
     html! {
         @if topic.key_index() != KeyIndex::None {
@@ -66,7 +66,7 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
     .respond(visit))
 }
 
-async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Markup, PageError> {
+async fn find(visit: &PageRequest, topic: &TopicImage) -> Result<Html, PageError> {
     let formats = RecordFormats {
         key: format_in(&visit.query, "find-format", DataFormat::Auto)?,
         value: DataFormat::Auto,
@@ -150,7 +150,7 @@ async fn records(
     page: LookupPage,
     formats: RecordFormats,
     is_open: bool,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let admission = visit.admission.clone();
     let show = move || {
         let (place, columns) = (

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_record_formats::DataFormat;
 use ottla_record_formats::filter::RecordColumns;
 
@@ -91,7 +91,7 @@ pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
     })
 }
 
-fn form(visit: &PageRequest) -> Markup {
+fn form(visit: &PageRequest) -> Html {
     let field = |name: &str, label: &str, hint: &str| {
         let kind = if name == "q" { "search" } else { "text" };
         html! { label.wide[["path", "columns"].contains(&name)].rare[RARE_FIELDS.contains(&name)] data-time[name == "at"] { (label) input type=(kind) name=(name) value=(visit.query.get(name)) placeholder=(hint) autocomplete="off" spellcheck="false"; } }
@@ -126,7 +126,7 @@ fn form(visit: &PageRequest) -> Markup {
     }
 }
 
-fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) -> Markup {
+fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) -> Html {
     let ends = if scope.ends.is_empty() {
         "0.0.0".to_owned()
     } else {
@@ -148,7 +148,7 @@ fn beginning(scope: &SearchScope, links: &SearchLinks, columns: &RecordColumns) 
     }
 }
 
-pub(super) fn headings(columns: &RecordColumns) -> Markup {
+pub(super) fn headings(columns: &RecordColumns) -> Html {
     html! {
         .headings aria-hidden="true" {
             @for label in ["Time", "Partition:offset", "Key"] { span { (label) } }
@@ -162,7 +162,7 @@ fn with_value(link: &str, value: &str) -> Option<String> {
     Some(link.strip_suffix('-')?.to_owned() + value).filter(|it| it.len() <= LINK_BYTES_MAX)
 }
 
-fn ending(search: &RecordSearch, outcome: &SearchOutcome, links: &SearchLinks) -> Markup {
+fn ending(search: &RecordSearch, outcome: &SearchOutcome, links: &SearchLinks) -> Html {
     let label = match (outcome.is_page_full, search.is_backward) {
         (false, _) => "Continue search",
         (true, true) => "Older",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::schemas::subject_of;
 use ottla_client::ProducerRecord;
@@ -89,10 +89,10 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
         match submitting.await {
             Ok(Ok(next)) => return done(visit, "produce", &next).await,
             Ok(Err(preview)) => (preview, None),
-            Err(problem) => (Markup::default(), Some(problem)),
+            Err(problem) => (Html::default(), Some(problem)),
         }
     } else {
-        (Markup::default(), None)
+        (Html::default(), None)
     };
     let body = form(visit, topic, &value_choices(visit, topic).await, &preview);
     Ok(form_page(
@@ -119,7 +119,7 @@ async fn value_choices(visit: &PageRequest, topic: &Arc<str>) -> ValueChoices {
     found.flatten().unwrap_or_default()
 }
 
-fn form(visit: &PageRequest, topic: &str, choices: &ValueChoices, preview: &Markup) -> Markup {
+fn form(visit: &PageRequest, topic: &str, choices: &ValueChoices, preview: &Html) -> Html {
     let cancel = html! { a.button href=(paths::topic(topic)) { "Cancel" } };
     if !visit.may_make_changes() {
         return sign_in_needed(visit, &cancel);
@@ -251,7 +251,7 @@ impl<'a> NewRecord<'a> {
         visit: &PageRequest,
         encoded: [&Option<Vec<u8>>; 2],
         partition: Option<i32>,
-    ) -> Markup {
+    ) -> Html {
         let [key, value] = encoded.map(|it| {
             it.as_ref()
                 .map_or("null".to_owned(), |it| format_bytes(it.len() as f64))

@@ -1,6 +1,6 @@
 //! A record on a page: one line, which opens to show all of it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
 use ottla_client::admin::TransactionOutcome;
@@ -67,7 +67,7 @@ impl<'a> ShownRecord<'a> {
         outcome: TransactionOutcome,
         (is_open, columns): (bool, &RecordColumns),
         bytes_max: usize,
-    ) -> Markup {
+    ) -> Html {
         self.is_in_topic = true;
         let DecodedRecord {
             topic,
@@ -121,11 +121,11 @@ impl<'a> ShownRecord<'a> {
         }
     }
 
-    pub(in crate::console) fn key_line(&self) -> Markup {
+    pub(in crate::console) fn key_line(&self) -> Html {
         self.line(RecordPart::Key)
     }
 
-    fn cells(&self, columns: &RecordColumns) -> Markup {
+    fn cells(&self, columns: &RecordColumns) -> Html {
         let cells = columns.cells(&self.decoded, LINE_BYTES_MAX);
         if cells.is_empty() {
             return self.line(RecordPart::Value);
@@ -139,7 +139,7 @@ impl<'a> ShownRecord<'a> {
         }
     }
 
-    fn line(&self, part: RecordPart) -> Markup {
+    fn line(&self, part: RecordPart) -> Html {
         let decoded = self.decoded.part(part);
         let format = decoded
             .schema
@@ -154,7 +154,7 @@ impl<'a> ShownRecord<'a> {
     }
 
     /// For a `dl`.
-    pub(in crate::console) fn fields(&self, bytes_max: usize) -> Markup {
+    pub(in crate::console) fn fields(&self, bytes_max: usize) -> Html {
         let headers = &self.decoded.record.headers;
         let header_bytes_max = bytes_max / headers.len().clamp(1, HEADERS_MAX) / 2;
         let text = |bytes| excerpt(&Content::of(bytes), header_bytes_max).unwrap_or_default();
@@ -176,7 +176,7 @@ impl<'a> ShownRecord<'a> {
         }
     }
 
-    fn part(&self, part: RecordPart, bytes_max: usize) -> Markup {
+    fn part(&self, part: RecordPart, bytes_max: usize) -> Html {
         let decoded = self.decoded.part(part);
         let Some(stored) = data_of(self.decoded.record, part) else {
             return html! { em.muted { "null" } };
@@ -225,7 +225,7 @@ impl<'a> ShownRecord<'a> {
     }
 
     /// It links to a version that has this schema, if the visitor may see one.
-    fn schema_badge(&self, part: RecordPart, found: &FoundSchema) -> Markup {
+    fn schema_badge(&self, part: RecordPart, found: &FoundSchema) -> Html {
         let (rights, label) = (
             rights_of(self.admission),
             shown(&self.decoded.part(part).schema_label().unwrap_or_default()).to_string(),
@@ -263,7 +263,7 @@ fn excerpt(content: &Content<'_>, length_max: usize) -> Option<String> {
 }
 
 /// Indented JSON with a class for each name, string and other value.
-fn colored(json: &str) -> Markup {
+fn colored(json: &str) -> Html {
     let (mut pieces, mut rest) = (Vec::new(), json);
     while let Some(start) =
         rest.find(|it: char| !it.is_ascii_whitespace() && !"{}[],:".contains(it))

@@ -1,6 +1,6 @@
 //! ACLs, and the roles that they make.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::Operation;
 use ottla_client::admin::AclBinding;
 use ottla_metadata::acl::{self, AclEntry, AclHost, PatternType, Permission, ResourceType, Role};
@@ -69,7 +69,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     Ok(page(visit, body))
 }
 
-pub(in crate::console) fn acl_cells(acl: &AclEntry) -> Markup {
+pub(in crate::console) fn acl_cells(acl: &AclEntry) -> Html {
     let tone = if acl.permission == Permission::Allow {
         Tone::Good
     } else {
@@ -117,7 +117,7 @@ pub(in crate::console) async fn roles(visit: &PageRequest) -> PageResult {
     Ok(page(visit, body))
 }
 
-fn page(visit: &PageRequest, body: Markup) -> hyper::Response<axum::body::Body> {
+fn page(visit: &PageRequest, body: Html) -> hyper::Response<axum::body::Body> {
     let authorizer = &visit.broker().security.authorizer;
     let body = html! {
         @if !authorizer.is_enabled() { (warning("Authorization is disabled on this broker, so \

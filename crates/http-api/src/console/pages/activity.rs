@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::text::quantities::format_bytes;
 use ottla_network::metrics::{LargestValues, SeriesName};
@@ -69,7 +69,7 @@ impl ClusterActivity {
     }
 
     /// The totals include all topics, so they need a permission on the cluster.
-    pub(super) fn facts(&self, visit: &PageRequest) -> Markup {
+    pub(super) fn facts(&self, visit: &PageRequest) -> Html {
         let total = |values: &LargestValues| {
             rate(
                 values
@@ -86,7 +86,7 @@ impl ClusterActivity {
         }
     }
 
-    pub(super) fn tables(&self, visit: &PageRequest) -> Markup {
+    pub(super) fn tables(&self, visit: &PageRequest) -> Html {
         let sees_topic = |name: &str| {
             visit.image.topic(name).is_some()
                 && visit.may(Operation::Describe, AclResource::Topic(name))
@@ -132,7 +132,7 @@ fn panel<'a>(
     [title, heading, without_rows]: [&str; 3],
     path: fn(&str) -> String,
     rows: impl Iterator<Item = (&'a str, String)>,
-) -> Markup {
+) -> Html {
     let rows = Vec::from_iter(rows);
     html! {
         section.card { table {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::metadata_runner::{METADATA_GROUP_ID, PEER_LISTENER};
 use ottla_client::admin::LogDirDescription;
@@ -129,7 +129,7 @@ fn cells(
     broker: &BrokerRegistration,
     tally: &ClusterTally,
     controller: Option<NodeId>,
-) -> Markup {
+) -> Html {
     let state = match () {
         () if !is_up(visit, broker) => badge(Tone::Bad, "Out of service"),
         () if broker.in_controlled_shutdown => badge(Tone::Warning, "Stopping"),
@@ -154,7 +154,7 @@ fn cells(
     }
 }
 
-fn disk(directories: &[LogDirDescription]) -> Markup {
+fn disk(directories: &[LogDirDescription]) -> Html {
     html! {
         @if directories.is_empty() { (DASH) }
         @for directory in directories { .disk title=(shown(&directory.path)) {

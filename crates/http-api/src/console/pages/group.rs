@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{GroupDescription, GroupMember, ShareOffset};
@@ -37,7 +37,7 @@ pub(in crate::console) async fn visible_group(
 pub(in crate::console) fn group_page(
     visit: &PageRequest,
     group: &GroupDescription,
-    body: Markup,
+    body: Html,
 ) -> ConsolePage {
     let may = |operation| visit.may(operation, AclResource::Group(&group.id));
     let tabs = [
@@ -62,7 +62,7 @@ pub(in crate::console) fn group_page(
     }
 }
 
-pub(super) fn state_badge(state: &str) -> Markup {
+pub(super) fn state_badge(state: &str) -> Html {
     match state {
         "Stable" => badge(Tone::Good, state),
         "Empty" | "Dead" => badge(Tone::Plain, state),
@@ -139,7 +139,7 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
 }
 
 /// It links to the record that the group reads next.
-fn committed_offset(visit: &PageRequest, position: &GroupPosition) -> Markup {
+fn committed_offset(visit: &PageRequest, position: &GroupPosition) -> Html {
     let TopicPartition { topic, partition } = &position.partition;
     let is_linked = position.lag().is_some_and(|it| it > 0)
         && visit.may(Operation::Read, AclResource::Topic(topic));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{GroupListing, SHARE_GROUP, ShareOffset};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::offsets::positions::TotalLag;
@@ -78,7 +78,7 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
 }
 
 /// Also returns a warning if some may be missing. A broker that does not respond must not hide the groups of the others.
-async fn listed_groups(visit: &PageRequest) -> (Vec<GroupListing>, Markup) {
+async fn listed_groups(visit: &PageRequest) -> (Vec<GroupListing>, Html) {
     let admin = visit.client().admin();
     if let Some(groups) = soon(admin.list_groups(&[])).await {
         return (groups, missing_groups(visit).await);
@@ -97,7 +97,7 @@ async fn listed_groups(visit: &PageRequest) -> (Vec<GroupListing>, Markup) {
     (by_id.into_values().collect(), warning(text))
 }
 
-async fn missing_groups(visit: &PageRequest) -> Markup {
+async fn missing_groups(visit: &PageRequest) -> Html {
     let checked = soon(visit.client().admin().check_coordinators()).await;
     html! {
         @if checked.is_none() {
@@ -111,7 +111,7 @@ async fn table(
     visit: &PageRequest,
     groups: Vec<GroupListing>,
     offsets: Option<&OffsetsByGroup>,
-) -> Markup {
+) -> Html {
     let wanted = visit.query.get("type");
     let rows = groups
         .into_iter()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::LogDirDescription;
 use ottla_client::cluster::TopicMetadata;
@@ -69,7 +69,7 @@ impl ClusterHealth {
         ClusterHealth { survey, findings }
     }
 
-    pub(super) fn badge(&self) -> Markup {
+    pub(super) fn badge(&self) -> Html {
         match verdict(&self.findings) {
             "healthy" if self.survey.is_err() => badge(Tone::Bad, "Not checked"),
             "healthy" if self.findings.iter().any(|it| it.check == UNCHECKED) => {
@@ -81,7 +81,7 @@ impl ClusterHealth {
         }
     }
 
-    pub(super) fn notices(&self) -> Markup {
+    pub(super) fn notices(&self) -> Html {
         let unhealthy =
             paths::with_query(paths::TOPICS, &[("unhealthy", "on"), ("internal", "on")]);
         html! {
@@ -104,7 +104,7 @@ impl ClusterHealth {
     }
 
     /// A broker that is cut off may not have heard of the last round.
-    pub(super) fn backup_fact(&self) -> Markup {
+    pub(super) fn backup_fact(&self) -> Html {
         let reports = self
             .survey
             .iter()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::{Job, JobDescription, JobPartition, JobSkip};
 use ottla_client::text::durations::format_seconds;
@@ -201,7 +201,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     Ok(page.respond(visit))
 }
 
-fn state_fact(retention_ms: Option<i64>) -> Markup {
+fn state_fact(retention_ms: Option<i64>) -> Html {
     let text = match retention_ms.map(|it| format_seconds(it as f64 / 1000.0)) {
         Some(time) => format!("In the target, for {time} after a key's last change"),
         None => "In the target, until a key is deleted".to_owned(),
@@ -209,7 +209,7 @@ fn state_fact(retention_ms: Option<i64>) -> Markup {
     fact("State", text)
 }
 
-fn notices(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
+fn notices(job: &JobDescription, letters: Option<&OpenLetters>) -> Html {
     html! {
         @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " (with_code(reason)) } }
         @if let missed @ 1.. = missed_offsets(job) { (warning(&format!("{} offsets were deleted before the job had read them.", number(missed)))) }
@@ -218,7 +218,7 @@ fn notices(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
     }
 }
 
-fn definition(source: &Job, may_change: bool) -> Markup {
+fn definition(source: &Job, may_change: bool) -> Html {
     html! {
         @if let Some(program) = source.configs.get(FUNCTION_JQ) {
             h2 { "Program" }
@@ -254,7 +254,7 @@ fn missed_offsets(job: &JobDescription) -> u64 {
 }
 
 /// A job can be running although its records do not arrive.
-fn losses(job: &JobDescription, letters: Option<&OpenLetters>) -> Markup {
+fn losses(job: &JobDescription, letters: Option<&OpenLetters>) -> Html {
     html! {
         @if let Some(letters) = letters.filter(|it| it.count > 0) { " " (badge(Tone::Warning, &format!("Dead letters: {}", letters.text()))) }
         @if missed_offsets(job) > 0 { " " (badge(Tone::Warning, "Missed records")) }
@@ -296,14 +296,14 @@ async fn worker_logs(visit: &PageRequest, job: &JobDescription) -> Vec<(NodeId, 
     )
 }
 
-fn targets(job: &JobDescription) -> Markup {
+fn targets(job: &JobDescription) -> Html {
     html! {
         @if matches!(job.job.kind, JobKind::Push | JobKind::Capture) { (shown(job.target())) }
         @for (index, topic) in job.job.target_topics().enumerate() { @if index > 0 { ", " } (link(&paths::topic(topic), topic)) }
     }
 }
 
-fn state_badge(state: JobState) -> Markup {
+fn state_badge(state: JobState) -> Html {
     match state {
         JobState::Running => badge(Tone::Good, "Running"),
         JobState::Starting => badge(Tone::Plain, "Starting"),

@@ -1,6 +1,6 @@
 //! The links, and the mirrors of one.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::{LinkDescription, LinkedTopic};
 use ottla_client::text::durations::format_seconds;
@@ -121,11 +121,11 @@ pub(in crate::console) async fn mirrors(visit: &PageRequest) -> PageResult {
     Ok(page.respond(visit))
 }
 
-fn lag(offsets: Option<u64>, is_expected: bool) -> Markup {
+fn lag(offsets: Option<u64>, is_expected: bool) -> Html {
     html! { @if offsets.is_none() && is_expected { "Unknown" } @else { (number_or_dash(offsets)) } }
 }
 
-fn state_badge(state: MirrorState) -> Markup {
+fn state_badge(state: MirrorState) -> Html {
     match state {
         MirrorState::Following => badge(Tone::Good, "Following"),
         MirrorState::Promoted => badge(Tone::Plain, "Promoted"),

@@ -2,7 +2,7 @@
 //! large for a URL.
 
 use hyper::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_metadata::registry::{StoredSchema, SubjectName, SubjectVersion};
 use ottla_record_formats::schema_text::{DiffLine, differences, readable_schema};
 use serde_json::{Value, json};
@@ -86,7 +86,7 @@ fn text_of(schema: &StoredSchema) -> String {
     readable_schema(&schema.schema_type, &schema.text, TEXT_BYTES_MAX)
 }
 
-async fn diff(visit: &PageRequest, [old, new]: [String; 2]) -> Result<Markup, PageError> {
+async fn diff(visit: &PageRequest, [old, new]: [String; 2]) -> Result<Html, PageError> {
     let is_cut = old.len().max(new.len()) + 4 >= TEXT_BYTES_MAX;
     let lines = visit
         .broker()
@@ -113,7 +113,7 @@ async fn diff(visit: &PageRequest, [old, new]: [String; 2]) -> Result<Markup, Pa
 
 pub(in crate::console) async fn register(visit: &PageRequest) -> PageResult {
     let subject = visit.form.get("subject").trim();
-    let (mut checked, mut problem) = (Markup::default(), None);
+    let (mut checked, mut problem) = (Html::default(), None);
     if visit.form.has("check") {
         match check(visit, subject).await {
             Ok(markup) => checked = markup,
@@ -161,12 +161,12 @@ fn description_in(message: &str) -> &str {
     })
 }
 
-async fn check(visit: &PageRequest, subject: &str) -> Result<Markup, PageError> {
+async fn check(visit: &PageRequest, subject: &str) -> Result<Html, PageError> {
     check_is_new(visit, subject).await?;
     let result = request(visit, "/compatibility/subjects", "?verbose=true")?
         .send(visit)
         .await?;
-    let mut changes = Markup::default();
+    let mut changes = Html::default();
     if let Ok((name, latest)) = visible_subject(visit, subject) {
         let new = readable_schema(
             visit.form.get("type"),
@@ -242,7 +242,7 @@ fn request(
 }
 
 /// For a subject that exists, it begins with the latest version.
-fn form(visit: &PageRequest, checked: &Markup) -> Markup {
+fn form(visit: &PageRequest, checked: &Html) -> Html {
     let cancel = html! { a.button href=(paths::SCHEMAS) { "Cancel" } };
     if !visit.may_make_changes() {
         return sign_in_needed(visit, &cancel);

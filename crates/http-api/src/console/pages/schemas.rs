@@ -1,6 +1,6 @@
 //! The subjects of the schema registry, and one with its versions.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, RegistryState, SubjectName, SubjectVersion};
 use ottla_record_formats::schema_text::readable_schema;
@@ -132,7 +132,7 @@ pub(in crate::console) async fn subject(visit: &PageRequest) -> PageResult {
 }
 
 /// The first, the last, and those around the one that is shown.
-fn version_links(visit: &PageRequest, versions: &[SubjectVersion], shown_at: usize) -> Markup {
+fn version_links(visit: &PageRequest, versions: &[SubjectVersion], shown_at: usize) -> Html {
     let is_linked =
         |at: usize| at == 0 || at + 1 == versions.len() || at.abs_diff(shown_at) <= NEIGHBOURS_MAX;
     html! {

@@ -1,6 +1,6 @@
 //! The settings of a broker, a topic or a group. Those that differ from their defaults are first.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource};
 use ottla_client::text::durations::format_seconds;
@@ -72,7 +72,7 @@ async fn table(
     resource: ConfigResource,
     guarded_as: AclResource<'_>,
     (kind, name): (&str, &str),
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let mut entries = visit
         .client()
         .admin()
@@ -123,7 +123,7 @@ async fn table(
     })
 }
 
-fn value(entry: &ConfigEntry) -> Markup {
+fn value(entry: &ConfigEntry) -> Html {
     // Larger numbers stand for "no limit".
     let amount = entry.value.as_deref().and_then(|it| it.parse::<f64>().ok());
     let for_people = match amount.filter(|it| (1024.0..1e15).contains(it)) {
@@ -141,7 +141,7 @@ fn value(entry: &ConfigEntry) -> Markup {
     }
 }
 
-fn source(source: ConfigSource) -> Markup {
+fn source(source: ConfigSource) -> Html {
     match source {
         ConfigSource::Default => html! { span.muted { "default" } },
         ConfigSource::Topic => badge(Tone::Good, "this topic"),

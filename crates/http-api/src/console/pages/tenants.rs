@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::text::tenant_limits::{format_limit, format_use};
 use ottla_metadata::tenant::Tenant;
@@ -162,7 +162,7 @@ pub(super) fn own_stops(visit: &PageRequest) -> BTreeSet<String> {
         .collect()
 }
 
-fn state_badge(visit: &PageRequest, tenant: &Tenant, status: &TenantStatus) -> Markup {
+fn state_badge(visit: &PageRequest, tenant: &Tenant, status: &TenantStatus) -> Html {
     stop_of(visit, tenant, status).map_or_else(
         || badge(Tone::Good, "Active"),
         |it| badge(Tone::Bad, it.state),

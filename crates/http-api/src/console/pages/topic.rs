@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::text::durations::format_seconds;
 use ottla_client::text::quantities::format_bytes;
@@ -53,7 +53,7 @@ pub(in crate::console) fn topic_config(visit: &PageRequest, topic: &TopicImage) 
 pub(in crate::console) fn topic_page(
     visit: &PageRequest,
     topic: &TopicImage,
-    body: Markup,
+    body: Html,
 ) -> ConsolePage {
     let may = |operation| visit.may(operation, AclResource::Topic(&topic.name));
     let tabs = [
@@ -183,7 +183,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     .respond(visit))
 }
 
-fn retention(config: &TopicConfig) -> Markup {
+fn retention(config: &TopicConfig) -> Html {
     let policy = [
         ("compact", config.cleanup.compact),
         ("delete", config.cleanup.delete),
@@ -210,7 +210,7 @@ fn retention(config: &TopicConfig) -> Markup {
 }
 
 /// Whether the topic grows, and why not.
-fn growth(visit: &PageRequest, topic: &TopicImage) -> Markup {
+fn growth(visit: &PageRequest, topic: &TopicImage) -> Html {
     let mut status = visit.broker().statuses.growth.status(&visit.image, topic);
     status.take_if(|_| !visit.may(Operation::DescribeConfigs, AclResource::Topic(&topic.name)));
     if let Some(status) = &mut status {
@@ -221,7 +221,7 @@ fn growth(visit: &PageRequest, topic: &TopicImage) -> Markup {
     html! { @if let Some(status) = status { p { "Growth: " (status) "." } } }
 }
 
-fn replicas(topic: &TopicImage, status: &PartitionStatus) -> Markup {
+fn replicas(topic: &TopicImage, status: &PartitionStatus) -> Html {
     let partition = topic.partition(status.number);
     html! {
         @for replica in partition.iter().flat_map(|it| &it.replicas) {
@@ -233,7 +233,7 @@ fn replicas(topic: &TopicImage, status: &PartitionStatus) -> Markup {
     }
 }
 
-fn schema(visit: &PageRequest, topic: &TopicImage, part: &str, label: &str) -> Markup {
+fn schema(visit: &PageRequest, topic: &TopicImage, part: &str, label: &str) -> Html {
     let subject = SubjectName::parse(&format!("{}-{part}", topic.name), DEFAULT_CONTEXT);
     let latest = visit.image.registry().latest(&subject);
     html! {
