@@ -95,6 +95,22 @@ pub(super) async fn write_once(observed: Observed, topic: &str, value_bytes: usi
     matches!(timeout(DELIVERY_MAX, delivery).await, Ok(Some(_)))
 }
 
+/// Reads the first partition of another topic until a value has this length.
+pub(super) async fn find_record(observed: Observed, topic: &str, value_bytes: usize) {
+    loop {
+        let start = [(TopicPartition::new(topic, 0), StartFrom::Earliest)];
+        let mut consumer =
+            Consumer::new(&connect(&observed).await, ConsumerConfig::default(), start);
+        while let Ok(fetched) = consumer.next().await {
+            let mut values = fetched.records().flatten().filter_map(|it| it.value);
+            if values.any(|it| it.len() == value_bytes) {
+                return;
+            }
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
+
 pub(super) fn producer_config() -> ProducerConfig {
     ProducerConfig {
         delivery_timeout: DELIVERY_MAX,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_protocol::NodeId;
 
 use super::clients;
-use super::incidents::{Incident, run_incident};
+use super::incidents::{Incident, run_incident, settle};
 use super::site::{Outcome, Site};
 use crate::world::nemesis::{WAL_ROUND_BYTES_MIN, acknowledged_wal_rounds};
 use crate::world::run::RunReport;
@@ -80,12 +80,20 @@ fn damage_wal(site: &mut Site, hosts: Vec<String>) -> Outcome {
 }
 
 /// A leader that is cut off appends the first record of a partition, and has to truncate it when it returns. The same place
-/// in the same file is then taken by a record that is too large for the write-ahead log, and the broker loses power.
+/// in the same file is then taken by a record that is too large for the write-ahead log, and the broker loses power. It
+/// returns together with a broker that never had this record.
 fn cut_power_after_truncation(site: &mut Site, hosts: Vec<String>) -> Outcome {
     const TOPIC: &str = "truncated";
     // The backlog of a log has to exceed 192 KiB.
     const LARGE_BYTES: usize = 200_000;
     let (host, others) = (hosts[0].as_str(), &hosts[1..]);
+    // The usual write-ahead log is so small that it would be reused before the truncation.
+    site.stop(host)?;
+    let mut installation = site.installation(host);
+    let larger = "ottla.wal.bytes=2097152".to_owned();
+    installation.settings.push(larger);
+    site.install(host, installation);
+    settle(site)?;
     let observed = Arc::clone(&site.observed);
     let replicas = hosts
         .iter()
@@ -101,14 +109,25 @@ fn cut_power_after_truncation(site: &mut Site, hosts: Vec<String>) -> Outcome {
         "a record is sent",
         clients::write_once(Arc::clone(&observed), TOPIC, 100),
     )?;
-    site.run("a large record is acknowledged", async move {
-        while !clients::write_once(Arc::clone(&observed), TOPIC, LARGE_BYTES).await {}
-    })?;
+    // The others elect a leader.
+    site.pause(1_000, 1_500)?;
+    let (intact, behind) = (&others[0], &others[1]);
+    site.kill(behind);
     for other in others {
         site.sim.repair(host, other.as_str());
     }
-    site.pause(0, 1_500)?;
+    let writer = Arc::clone(&observed);
+    site.run("a large record is acknowledged", async move {
+        while !clients::write_once(Arc::clone(&writer), TOPIC, LARGE_BYTES).await {}
+    })?;
     site.cut_power(host);
+    site.cut_power(intact);
     site.start(host);
-    site.wait_for_start(host)
+    site.start(behind);
+    site.pause(3_000, 6_000)?;
+    site.start(intact);
+    site.run(
+        "the large record is read",
+        clients::find_record(observed, TOPIC, LARGE_BYTES),
+    )
 }
