@@ -8,6 +8,7 @@
 //! | `backup.tar.gz` | a backup of such a broker, and its exported schemas |
 //! | `jobs.tar.gz` | a killed broker with a job, and its backup |
 //! | `links.tar.gz` | a killed broker with a link |
+//! | `rounds.tar.gz` | a killed broker with a stateful function and a doubled topic, and its store with rounds of backups |
 //! | `tenant.tar.gz` | a killed broker with a tenant, functions, a push subscription and a capture, and its backup |
 //!
 //! There is no archive of several brokers, and so none of a witness: brokers find each other at the
@@ -19,7 +20,9 @@ use std::time::Duration;
 use clap::Args;
 use ottla_tests::BrokerProcess;
 
-use crate::product::upgrade::features::{backup, broker, commands, jobs, links, store, tenant};
+use crate::product::upgrade::features::{
+    backup, broker, commands, jobs, links, rounds, store, tenant,
+};
 use crate::product::upgrade::place;
 
 #[derive(Args)]
@@ -58,6 +61,7 @@ pub(crate) fn run(options: &RecipeOptions) {
             .succeed();
         broker.kill();
     });
+    write(&target.join(place::ROUNDS), rounds::fill);
     write(&target.join(place::TENANT), tenant::fill);
     write(&target.join(place::STOPPED), |directory| {
         let mut broker = filled_broker(directory, options);

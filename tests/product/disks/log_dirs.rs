@@ -176,6 +176,8 @@ fn lost(_: &BrokerProcess) {
     first.start_again().expect("it starts");
     assert_eq!(metric(first, "ottla_offline_replicas"), Ok(1.0));
     wait_for_in_sync(&at, "t", 3);
+    ottla_at(&at, "recover partition alone --yes").succeed();
+    produce_numbers(&at, "alone", 10..20);
     ottla_at(&at, "cluster rebalance-leaders").run();
     cluster.brokers()[1].kill();
     wait_for_in_sync(&at, "t", 2);

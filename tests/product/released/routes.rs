@@ -162,6 +162,8 @@ GET /ui/actions/reset-offsets/web
 GET /ui/actions/delete-group/web
 GET /ui/actions/pause-job/function
 GET /ui/actions/resume-job/function
+GET /ui/actions/skip-records/function
+GET /ui/actions/change-password
 GET /ui/actions/create-user
 GET /ui/actions/delete-user/admin
 GET /ui/actions/add-acl

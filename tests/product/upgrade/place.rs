@@ -42,6 +42,8 @@ pub(crate) const BACKUP: &str = "backup.tar.gz";
 pub(crate) const JOBS: &str = "jobs.tar.gz";
 /// The archive of a killed broker with a link.
 pub(crate) const LINKS: &str = "links.tar.gz";
+/// The archive of a killed broker with a stateful function, and of its store with two rounds of backups.
+pub(crate) const ROUNDS: &str = "rounds.tar.gz";
 /// The archive of a killed broker with a tenant and its jobs, with its backup and the table of a capture.
 pub(crate) const TENANT: &str = "tenant.tar.gz";
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::product::upgrade::features::commands::ottla;
 use crate::product::upgrade::features::{
-    accounts, backup, broker, groups, jobs, links, queue, store, tenant,
+    accounts, backup, broker, groups, jobs, links, queue, rounds, store, tenant,
 };
 use crate::product::upgrade::{contents, place, tiered};
 use ottla_tests::{Suite, standalone_cases};
@@ -19,6 +19,7 @@ pub(super) fn add(suite: &mut Suite) {
         the_jobs_of_a_release_continue_from_its_data_and_from_its_backup,
         the_mirrors_of_a_release_stay_read_only_until_they_are_promoted,
         the_tenant_of_a_release_keeps_its_rules_and_its_jobs,
+        the_state_and_the_rounds_of_backups_of_a_release_can_be_used,
     );
 }
 
@@ -83,6 +84,10 @@ fn the_mirrors_of_a_release_stay_read_only_until_they_are_promoted() {
 fn the_tenant_of_a_release_keeps_its_rules_and_its_jobs() {
     for_each_release(place::TENANT, tenant::check_data);
     for_each_release(place::TENANT, tenant::check_backup);
+}
+
+fn the_state_and_the_rounds_of_backups_of_a_release_can_be_used() {
+    for_each_release(place::ROUNDS, rounds::check);
 }
 
 /// Calls `check` with a directory into which this archive of a release is unpacked.

@@ -13,7 +13,8 @@ const SCHEMAS: &str = "schemas.txt";
 
 /// Writes both files into this directory.
 pub(crate) fn write(broker: &BrokerProcess, directory: &Path) {
-    let backup = ottla(broker, "backup --data");
+    // One transaction stays open.
+    let backup = ottla(broker, "backup --data --accept-loss --timeout 1s");
     backup.arg(directory.join(BACKUP)).succeed();
     let schemas = schema(broker, "export").succeed().stdout;
     std::fs::write(directory.join(SCHEMAS), schemas).expect("the file can be written");

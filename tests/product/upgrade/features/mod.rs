@@ -12,5 +12,6 @@ pub(crate) mod groups;
 pub(crate) mod jobs;
 pub(crate) mod links;
 pub(crate) mod queue;
+pub(crate) mod rounds;
 pub(crate) mod store;
 pub(crate) mod tenant;
