@@ -10,7 +10,7 @@
 //! | `DEPENDENCIES.txt` | the libraries in the program, with their licences |
 //! | `SHA256SUMS` | the checksums of the other files |
 //!
-//! [`install`] tests the archives and the package, each on a root file system of its own, and the wheel.
+//! [`install`] tests the archives and the package, each on a root file system of its own, the wheel and the npm package.
 
 mod install;
 mod licences;
@@ -111,6 +111,7 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
     if arguments.prove {
         install::test_installations(work, &built[0].archive, &built[0].debian)?;
         install::test_wheel(work, directory)?;
+        install::test_npm_package(work, &directory.join(format!("ottla-{VERSION}-npm.tgz")))?;
         install::test_name_lookups(work)?;
         built[1..]
             .iter()

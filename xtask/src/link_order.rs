@@ -50,22 +50,44 @@ pub(crate) fn run() -> CommandResult {
     let sections = String::from_iter(names.iter().map(|it| format!(".text.{it}*\n")));
     let script = format!(
         "/* The code that a broker runs while it starts and idles. `cargo xtask link-order` writes this file. */\n\
-         SECTIONS {{ .text : {{\n*(\n{sections})\n*(.text._R* .text.unlikely.*)\n*(.text .text.*)\n}} }} INSERT BEFORE .fini;\n"
+         SECTIONS {{ .text : {{\n*(\n{sections})\n*(.text.unlikely.*)\n*(.text .text.*)\n}} }} INSERT BEFORE .fini;\n"
     );
     shell::write(&shell::root().join(FILE), &script)?;
     println!("{FILE} lists {} functions", names.len());
     Ok(())
 }
 
-fn function_names(profile: &str) -> BTreeSet<&str> {
-    let symbols = profile
-        .lines()
-        .filter_map(|it| it.strip_prefix("fn="))
-        .filter(|it| it.starts_with("_ZN"));
-    let names = symbols.filter_map(|it| Some(it.rsplit_once("17h")?.0));
-    names
-        .map(|it| it.get(..NAME_BYTES_MAX).unwrap_or(it))
-        .collect()
+fn function_names(profile: &str) -> BTreeSet<String> {
+    let symbols = profile.lines().filter_map(|it| it.strip_prefix("fn="));
+    // A suffix marks a level of recursion, or a copy that the optimizer has made.
+    let symbols = symbols.filter_map(|it| it.split(['\'', '.']).next());
+    let of_rust = symbols.filter(|it| it.starts_with("_R"));
+    of_rust.map(pattern_of).collect()
+}
+
+/// Replaces the hashes of crates (`Cs…_`) by wildcards, and also the references to earlier parts (`B…_`), because those depend
+/// on the lengths of the hashes. If an identifier looks like one of them, the pattern only matches more.
+fn pattern_of(symbol: &str) -> String {
+    let (mut pattern, mut rest) = (String::new(), symbol);
+    while let Some(first) = rest
+        .chars()
+        .next()
+        .filter(|_| pattern.len() < NAME_BYTES_MAX)
+    {
+        let mut varying = [("Cs", 11), ("B", 2)].into_iter();
+        let found = varying.find_map(|(tag, digits_max)| {
+            let (digits, after) = rest.strip_prefix(tag)?.split_once('_')?;
+            (digits.len() <= digits_max).then_some((tag, after))
+        });
+        if let Some((tag, after)) = found {
+            pattern.extend([tag, "*_"]);
+            rest = after;
+        } else {
+            pattern.push(first);
+            rest = &rest[first.len_utf8()..];
+        }
+    }
+    pattern
 }
 
 #[cfg(test)]
@@ -73,8 +95,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_instances_of_a_function_have_one_name() {
-        let profile = "fn=_ZN1a1b17h0123456789abcdefE\nfn=_ZN1a1b17hfedcba9876543210E'2\nfn=malloc\ncfn=_ZN1c17h0123456789abcdefE\n";
-        assert_eq!(function_names(profile), ["_ZN1a1b"].into());
+    fn a_function_has_the_same_name_in_each_build() {
+        let profile = "fn=_RNvMCs0123456789a_1aNtB2_5Block1b\nfn=_RNvMCsfedcba9876_1aNtB1_5Block1b'2\nfn=malloc\ncfn=_RNvCs0_1c1d\n";
+        let expected = "_RNvMCs*_1aNtB*_5Block1b".to_owned();
+        assert_eq!(function_names(profile), [expected].into());
     }
 }

@@ -73,6 +73,26 @@ pub(super) fn test_wheel(directory: &Path, dist: &Path) -> CommandResult {
     Ok(())
 }
 
+/// Installs the npm package into a new project.
+pub(super) fn test_npm_package(directory: &Path, package: &Path) -> CommandResult {
+    let project = directory.join("npm");
+    shell::clear_directory(&project)?;
+    let mut install = shell::command("npm");
+    install.args([
+        "install",
+        "--offline",
+        "--no-audit",
+        "--no-fund",
+        "--prefix",
+    ]);
+    shell::run(install.arg(&project).arg(package))?;
+    let mut test = shell::command("sh");
+    test.args(["-c", SMOKE_TEST, "sh", "node_modules/.bin/ottla"]);
+    shell::run(test.current_dir(project))?;
+    println!("installed from the npm package");
+    Ok(())
+}
+
 /// Runs the programs that were installed from the archive and from the wheel with other C libraries.
 pub(super) fn test_name_lookups(directory: &Path) -> CommandResult {
     let programs = ["root-archive", "venv"].map(|it| directory.join(it).join("bin/ottla"));

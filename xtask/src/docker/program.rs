@@ -5,8 +5,8 @@ use std::process::Command;
 
 use crate::shell::{self, CommandResult};
 
-/// The largest size of a release build, in bytes.
-const BYTES_MAX: u64 = 80_000_000;
+/// The largest size of a release build, in bytes. A third of it is the names of functions, which backtraces and profilers need.
+const BYTES_MAX: u64 = 100_000_000;
 const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
 const ARM_COMPILER: &str = "aarch64-linux-gnu-gcc";
 
