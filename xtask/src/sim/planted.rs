@@ -29,7 +29,8 @@ const OF_BACKUPS: [&str; 4] = [
     "offsets-read-after-backups",
 ];
 /// Likewise those of lookups of keys.
-const OF_LOOKUPS: [&str; 3] = [
+const OF_LOOKUPS: [&str; 4] = [
+    "watermark-of-stale-leader",
     "lookup-of-uncommitted",
     "lookup-without-confirmation",
     "no-second-search",
@@ -44,7 +45,8 @@ const OF_RECOVERY: [&str; 6] = [
     "stalled-leader-announces",
 ];
 /// The faults of the write-ahead log.
-const OF_POWER: [&str; 4] = [
+const OF_POWER: [&str; 5] = [
+    "truncation-skips-directory-sync",
     "wal-round-overtakes",
     "wal-reused-early",
     "replay-restores-truncated",

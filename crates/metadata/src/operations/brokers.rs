@@ -385,7 +385,7 @@ mod tests {
             record_level: RECORD_LEVEL_MIN,
             ..registration(2)
         };
-        assert!(previous.decide(&image, Offset(9)).is_ok());
+        previous.clone().decide(&image, Offset(9)).unwrap();
         let topic_id = TopicId(Uuid::from_u128(7));
         let name = "grown".to_owned();
         image.apply(&MetadataRecord::Topic(TopicRecord { name, topic_id }));
@@ -397,7 +397,7 @@ mod tests {
         }));
         let rejected = previous.decide(&image, Offset(11));
         assert_error_code(rejected, ErrorCode::UnsupportedVersion);
-        assert!(registration(2).decide(&image, Offset(11)).is_ok());
+        registration(2).decide(&image, Offset(11)).unwrap();
     }
 
     #[test]
