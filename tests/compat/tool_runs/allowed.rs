@@ -56,7 +56,7 @@ pub(crate) static ALLOWED: &[AllowedLineDifference] = &[
     differ(BROKER, "log.dir=/tmp/kafka-logs …", "log.dir=null …", "In Ottla, `log.dirs` has the default value instead of `log.dir`."),
     differ(BROKER, "log.dirs=* synonyms={STATIC_BROKER_CONFIG:log.dirs=DATA}", "log.dirs=* synonyms={STATIC_BROKER_CONFIG:log.dirs=DATA, DEFAULT_CONFIG:log.dirs=./ottla-data}", "Ottla has a default for `log.dirs`."),
     differ(BROKER, "node.id=1 * synonyms={STATIC_BROKER_CONFIG:node.id=1}", "node.id=1 * synonyms={STATIC_BROKER_CONFIG:node.id=1, DEFAULT_CONFIG:node.id=1}", "Ottla has a default for `node.id`."),
-    differ(BROKER, "process.roles=broker,controller …", "process.roles=broker …", "Every Ottla broker can also act as the controller, so there is no separate role."),
+    differ(BROKER, "process.roles=broker,controller …", "process.roles=broker …", "Every Ottla broker can also act as the controller, so the default names only one role."),
     differ(BROKER, "queued.max.request.bytes=-1 …", "queued.max.request.bytes=268435456 …", "Ottla limits request memory by default."),
     differ(BROKER, "socket.*.buffer.bytes=102400 …", "socket.*.buffer.bytes=-1 …", "By default, Ottla lets the operating system choose the buffer sizes."),
     differ("kafka-configs --describe, the loggers", "root=… sensitive=false synonyms={}", "root=… sensitive=false synonyms={}", "Each broker shows the log level that it was started with."),
