@@ -25,7 +25,8 @@ const NAMES: [&str; 3] = ["a", "b.c", "b_c"];
 const GROUP: i8 = 32;
 
 /// The resource type, name and value of configs from which the image derives something.
-const CONFIGS: [(i8, &str, &str); 11] = [
+const CONFIGS: [(i8, &str, &str); 12] = [
+    (2, "ottla.grown.at.ms", "1"),
     (2, MIRROR_HISTORY, "link"),
     (2, RESTORING, "true"),
     (2, "ottla.partitions.max", "8"),
