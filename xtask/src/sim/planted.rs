@@ -29,7 +29,8 @@ const OF_BACKUPS: [&str; 4] = [
     "offsets-read-after-backups",
 ];
 /// Likewise those of lookups of keys.
-const OF_LOOKUPS: [&str; 4] = [
+const OF_LOOKUPS: [&str; 5] = [
+    "lease-not-promised",
     "watermark-of-stale-leader",
     "lookup-of-uncommitted",
     "lookup-without-confirmation",
