@@ -79,7 +79,7 @@ pub(crate) struct CreateFunctionArgs {
 
 /// Change a function; it keeps its position and the settings that you do not name
 ///
-/// The function keeps its user, and then encodes its results with the latest schemas of its targets.
+/// The function keeps its user. It then encodes its results with the latest schemas of its targets.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
