@@ -149,20 +149,18 @@ fn steps() -> Vec<String> {
     ];
     steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
     steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
-    // Two steps of each kind, and two of ordinary runs with debug assertions, make 4,000 seeds.
+    // Two steps of each kind, and four of ordinary runs, make 4,000 seeds. A release build would have no assertions, and takes
+    // about as long to build as it saves.
     let workloads = sim::workloads()
         .into_iter()
         .rev()
         .map(|it| format!(" --workload={it}"));
-    let kinds = workloads
-        .chain([" --bank", ""].map(str::to_owned))
-        .map(|it| (it, " --release"))
-        .chain([(String::new(), "")]);
+    let kinds = workloads.chain([" --bank", "", ""].map(str::to_owned));
     let firsts = (FIRST_SEED..).step_by(SEEDS_PER_STEP as usize);
     let batches = kinds.flat_map(|it| [it.clone(), it]).zip(firsts);
-    steps.extend(batches.map(|((kind, profile), first)| {
-        format!("sim{kind} --seeds={SEEDS_PER_STEP} --first={first}{profile}")
-    }));
+    steps.extend(
+        batches.map(|(kind, first)| format!("sim{kind} --seeds={SEEDS_PER_STEP} --first={first}")),
+    );
     steps.extend(CHAOS.map(|(nemesis, minutes)| {
         format!("prove chaos --nemesis={nemesis} --minutes={minutes} --seed={FIRST_SEED}")
     }));
