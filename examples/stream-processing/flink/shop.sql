@@ -71,4 +71,4 @@ FROM windows
 UNION ALL
 SELECT 'global-window', 'shop', SUM(quantity * price) FROM orders;
 
-INSERT INTO results SELECT name || ' ' || item, CAST(amount AS STRING) FROM answers;
+INSERT INTO results SELECT name || ' ' || item, CAST(amount AS STRING) FROM answers ON CONFLICT DO DEDUPLICATE;
