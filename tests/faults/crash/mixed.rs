@@ -96,6 +96,7 @@ fn expect_refusal(cluster: &mut ClusterProcesses, released: PathBuf) {
     let text = format!("{refusal}\n{}", broker.log());
     assert!(text.contains("written by a newer version"), "{text}");
     println!("with a stateful function, the release refuses the log directory");
+    broker.kill(); // It has ended, but must be waited for.
     broker.set_program(None);
     broker.start_again().expect("the new program starts");
 }
