@@ -52,7 +52,13 @@ trap exit INT TERM
 assemble() {
   "$here/../../../docker/assemble.sh" "$2" "$work/$1"
   { ldd "$2" 2>/dev/null || true; } | { grep --only-matching '/[^ ]*' || true; } |
-    while read -r library; do install -D "$library" "$work/$1/base$library"; done
+    while read -r library; do
+      # The image has no ld.so.conf, so its loader searches only the standard directories.
+      case $library in
+      */ld-linux*) install -D "$library" "$work/$1/base$library" ;;
+      *) install -D --target-directory "$work/$1/base/usr/lib" "$library" ;;
+      esac
+    done
 }
 assemble new "$program"
 assemble released "$released"
