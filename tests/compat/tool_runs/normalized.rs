@@ -40,6 +40,7 @@ pub(crate) fn normalize(
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .filter(|line| !line.is_empty() && !line.ends_with(EMPTY_ASSIGNMENT))
         .map(|line| with_sorted_offsets(without_rate(with_placeholders(&line))))
+        .map(with_sorted_members)
         .collect();
     match view {
         ComparisonMode::Lines => {}
@@ -79,6 +80,16 @@ fn without_rate(mut line: String) -> String {
         line.push_str("RATE}");
     }
     line
+}
+
+/// kafka-verifiable-producer prints the members of an event in the order in which the JVM lists their methods, which varies.
+fn with_sorted_members(line: String) -> String {
+    if !line.contains(r#""name":"producer_send_success""#) {
+        return line;
+    }
+    let mut members: Vec<&str> = line.trim_matches(['{', '}']).split(',').collect();
+    members.sort_unstable();
+    format!("{{{}}}", members.join(","))
 }
 
 /// kafka-verifiable-share-consumer prints acknowledged offsets in the order of a set, which each JVM chooses anew.
