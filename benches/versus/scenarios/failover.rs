@@ -26,6 +26,7 @@ const CREATE: Figure = lower_is_better("create the partitions and write to each,
 const ROUND: Figure = lower_is_better("write to each partition, s");
 const MEMORY: Figure = lower_is_better("anonymous memory of each broker, MiB");
 const FAILOVER: Figure = lower_is_better("write to each after kill -9 of a broker, s");
+const START: Figure = lower_is_better("restart until the broker responds, s");
 const RESTART: Figure = lower_is_better("restart until all replicas are in sync, s");
 const REPLICA_MEMORY: Figure = lower_is_better("anonymous memory of each replica, KiB");
 
@@ -67,6 +68,7 @@ pub(crate) async fn measure(
     sleep(DOWNTIME).await;
     let begun = Instant::now();
     tokio::task::block_in_place(|| brokers.by_id(killed.0).start_again())?;
+    turn.push((START, begun.elapsed().as_secs_f64()));
     let is_behind = |partition: &PartitionMetadata| partition.in_sync.len() < 3;
     while list(&client)
         .await?
