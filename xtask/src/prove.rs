@@ -332,10 +332,12 @@ fn fuzz(target: &str, minutes: u64) -> CommandResult {
         target,
     ]);
     shell::run(&mut seeds)?;
-    let mut command = shell::command("cargo");
+    let mut command = shell::cargo();
     command
         .current_dir(shell::root().join("fuzz"))
-        .args(["+nightly", "fuzz", "run", target, "--"])
+        // This allows the sanitizer's unstable flag. An installed nightly compiler can be older than the workspace requires.
+        .env("RUSTC_BOOTSTRAP", "1")
+        .args(["fuzz", "run", target, "--"])
         .arg(format!("-max_total_time={}", minutes * 60))
         .args([
             "-max_len=65536",
@@ -343,9 +345,7 @@ fn fuzz(target: &str, minutes: u64) -> CommandResult {
             "-malloc_limit_mb=256",
             // Otherwise, a few slow inputs take nearly all the time.
             "-entropic_scale_per_exec_time=1",
-        ])
-        .env_remove("RUSTUP_TOOLCHAIN")
-        .env_remove("CARGO");
+        ]);
     shell::run(&mut command)
 }
 

@@ -223,7 +223,7 @@ pub(super) enum LongTest {
         #[arg(long)]
         seed: Option<u64>,
     },
-    /// Run the fuzz targets one after the other (needs nightly Rust and cargo-fuzz)
+    /// Run the fuzz targets one after the other (needs cargo-fuzz)
     Fuzz {
         /// How long each target runs
         #[arg(long, default_value_t = 10)]
