@@ -10,6 +10,8 @@ use std::time::Duration;
 const LARGE_BYTES: u64 = 192 << 10;
 /// For a smaller backlog, the partial page, the inode and the request of a segment's sync cost more than a second copy.
 const SMALL_BYTES: u64 = 32 << 10;
+/// A transaction's marker, a commit of offsets or a change of the metadata. Its sender waits for it before it sends more.
+const TINY_BYTES: u64 = 512;
 /// The backlog empties with every acknowledgement, so a log keeps its route until it has not needed it for this long.
 const ROUTE_KEPT: Duration = Duration::from_millis(200);
 /// The longest wait for the rest of the producers' requests, and the shortest pause within it.
@@ -49,6 +51,11 @@ impl LogBacklog {
             (self.route, self.kept_until) = (needed, now + ROUTE_KEPT);
         }
     }
+
+    /// Whether the flusher would wait in vain for more requests while this backlog waits for the flusher.
+    pub(super) fn ends_gathering(&self) -> bool {
+        (1..=TINY_BYTES).contains(&self.bytes)
+    }
 }
 
 /// Lets the flusher wait until the producers have replaced the requests that its last round has acknowledged. A round would
@@ -67,6 +74,10 @@ impl Gathering {
         self.round_time = (self.round_time * 7 + ended.saturating_sub(started)) / 8;
         self.awaited_bytes = directory_bytes;
         self.until = ended + GATHERING_MAX.min(self.round_time * 2);
+    }
+
+    pub(super) fn end(&mut self) {
+        self.until = Duration::ZERO;
     }
 
     /// How long the flusher pauses before it asks again; `None` if the next round begins now.

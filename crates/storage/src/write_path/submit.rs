@@ -66,6 +66,9 @@ impl LogShared {
         }
         let waits_for_sync = inner.config.flush == FlushPolicy::Fsync;
         let needs_own_sync = waits_for_sync && !is_logged && !is_vote;
+        if needs_own_sync && inner.writes.backlog.ends_gathering() {
+            self.dir.gathering.lock().end();
+        }
         inner.writes.awaiting_write.push_back(submission);
         if waits_for_sync && inner.writes.is_with_syncer {
             inner.writes.is_write_left_to_syncer |= inner.writes.writer.request();
@@ -264,6 +267,24 @@ mod tests {
         let under_way = log.shared.begin_flush(Default::default()).unwrap();
         assert!(write(&log).load(Ordering::SeqCst));
         under_way.finish(&dir.shared);
+    }
+
+    #[test]
+    fn a_lone_tiny_write_does_not_wait_for_more_requests() {
+        let (dir, log) = log(FlushPolicy::Fsync);
+        let (gathering, ended) = (&dir.shared.gathering, std::time::Duration::from_secs(1));
+        let is_gathering = || gathering.lock().pause(0, false, ended).is_some();
+        let begin = || gathering.lock().begin(1 << 20, Default::default(), ended);
+        begin();
+        assert!(is_gathering());
+        write(&log);
+        assert!(!is_gathering());
+
+        (0..20).for_each(|_| drop(write(&log)));
+        begin();
+        write(&log);
+        assert!(is_gathering());
+        dir.run_pending();
     }
 
     #[test]
