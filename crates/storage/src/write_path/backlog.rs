@@ -10,7 +10,7 @@ use std::time::Duration;
 const LARGE_BYTES: u64 = 192 << 10;
 /// For a smaller backlog, the partial page, the inode and the request of a segment's sync cost more than a second copy.
 const SMALL_BYTES: u64 = 32 << 10;
-/// A transaction's marker, a commit of offsets or a change of the metadata. Its sender waits for it before it sends more.
+/// A backlog this small is typically a transaction's marker or an offset commit, whose sender waits for it before it sends more.
 const TINY_BYTES: u64 = 512;
 /// The backlog empties with every acknowledgement, so a log keeps its route until it has not needed it for this long.
 const ROUTE_KEPT: Duration = Duration::from_millis(200);
